@@ -89,10 +89,10 @@ lab:
 PYTEST := $(BIN)/pytest --nbval --dist loadfile --no-loadscope-reorder
 
 # conftest.py says which test is in which lane.
-QUICK := $(PYTEST) -n auto --maxprocesses 8 -m 'not slow and not soak'
-DETERMINISTIC := $(PYTEST) -n logical -m 'slow and not real_time and not soak'
+QUICK := $(PYTEST) -n auto --maxprocesses 8 -m 'not slow and not release'
+DETERMINISTIC := $(PYTEST) -n logical -m 'slow and not real_time and not release'
 # These tests mostly wait. With more workers than this on two cores, a server can miss its timeouts.
-REAL_TIME := $(PYTEST) -n 3 -m 'real_time and not soak'
+REAL_TIME := $(PYTEST) -n 3 -m 'real_time and not release'
 
 test: ready
 	$(QUICK) -q $(ARGS)

@@ -26,8 +26,8 @@ os.environ["MINIKAFKA_PROGRESS"] = ""  # a reader's own progress is left alone
 # Plotly 5 would add its whole script to a chart, which the stored notebooks lack.
 os.environ["PLOTLY_RENDERER"] = "plotly_mimetype"
 
-QUICK = "not slow and not soak"
-DETERMINISTIC = "slow and not real_time and not soak"
+QUICK = "not slow and not release"
+DETERMINISTIC = "slow and not real_time and not release"
 """The `-m` of the first two lanes in the Makefile."""
 
 REAL_TIME_FILES = (

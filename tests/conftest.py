@@ -98,7 +98,7 @@ cases_collected: Counter[str] = Counter()
 
 def pytest_itemcollected(item: pytest.Item) -> None:
     """Mark the cases outside a sample for `make soak`. A sample names the parameters it needs."""
-    if item.get_closest_marker("soak"):
+    if item.get_closest_marker("release"):
         return
     given = item.callspec.params if hasattr(item, "callspec") else {}
     test = item.nodeid.partition("[")[0]
@@ -107,7 +107,7 @@ def pytest_itemcollected(item: pytest.Item) -> None:
         names = given.keys() & inspect.signature(where).parameters.keys()
         is_passed_over = cases_collected[test] % mark.kwargs.get("every", 1)
         if is_passed_over or not where(**{name: given[name] for name in names}):
-            item.add_marker("soak")
+            item.add_marker("release")
     cases_collected[test] += 1
 
 

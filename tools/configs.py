@@ -37,7 +37,7 @@ This page lists each config with its default. Write a name with dots in a file o
 (`linger.ms=20`), and with underscores in a Python call (`linger_ms=20`). `null` means that the
 config is not set. `make configs` writes this page from the code.
 
-Where a default differs from that of Apache Kafka 4.3, its line gives Kafka's too.
+Where a default differs from that of Apache Kafka 4.4, its line gives Kafka's too.
 `PostgresConnector` and `ExtractNewRecordState` are compared with Debezium 3.8 instead. The two JDBC
 connectors are not compared; [their known differences](../docs/FIDELITY.md#connect) are listed."""
 TRANSFORMS = (

@@ -72,20 +72,36 @@ NOT_DONE = re.compile(
 HEAD = """# Differences from Apache Kafka
 
 `make fidelity` writes this page from the code. Whatever is not listed here is meant to work as in
-Apache Kafka 4.3.
+Apache Kafka 4.4.
 
 The largest differences:
 
 - There are no share groups, streams groups, tiered storage or ZooKeeper, and no Kerberos, OAuth or
   delegation tokens. confluent-kafka's `ShareConsumer` raises UNSUPPORTED_VERSION. The APIs 77 to
-  79 and 83 to 92, which belong to those groups, are neither served nor decoded.
+  79 and 83 to 93, which belong to those groups, are neither served nor decoded.
 - A broker has one thread and one data directory. It has metrics for Prometheus instead of JMX.
 - On real disks, a killed replica's log [is trusted](design.md#trusting-a-killed-brokers-log).
 - Connect and Streams are Python libraries. They do not run Java's connectors or programs.
 
 Below, *Not done* marks what minikafka lacks or does in a simpler way, and *Differs* marks other
 behaviour. [CONFIGS.md](CONFIGS.md) marks the defaults that differ.
-"""
+
+## New in Apache Kafka 4.4
+
+minikafka has the request versions, feature levels and configs of Apache Kafka 4.3. The clients and
+tools of 4.4 choose the older versions by themselves. These additions are not implemented:
+
+| kind | new in 4.4 | in minikafka |
+|---|---|---|
+| request versions | ApiVersions 5, DeleteGroups 3, TxnOffsetCommit 6; StreamsGroupHeartbeat 1, StreamsGroupDescribe 1 | not advertised |
+| APIs | StreamsGroupTopologyDescriptionUpdate (93), UnregisterController (94) | not advertised |
+| feature levels | `metadata.version` 31 to 33, `share.version` 2 | A cluster with nodes of both kinds [stays at the levels of 4.3](command-line.md#mix-minikafka-and-apache-kafka). |
+| broker configs | `errors.deadletterqueue.auto.create.topics.enable`, `errors.deadletterqueue.topic.name.prefix`, `group.streams.assignors`, `group.streams.rack.aware.assignment.tags`, `group.streams.topology.description.plugin.class`, `log.remote.copy.lag.bytes`, `log.remote.copy.lag.ms`, `max.decompressed.message.bytes`, `sasl.oauthbearer.allow.unverified.audience`, `sasl.oauthbearer.allow.unverified.issuer` | accepted and described, without effect |
+| topic configs | `errors.deadletterqueue.group.enable`, `max.decompressed.message.bytes`, `remote.copy.lag.bytes`, `remote.copy.lag.ms` | refused as unknown |
+| group configs | `errors.deadletterqueue.copy.record.enable`, `errors.deadletterqueue.topic.name`, `streams.assignor.name`, `streams.rack.aware.assignment.tags` | refused as unknown |
+| client configs | `bootstrap.resolve.timeout.ms`, `metadata.cluster.check.enable`, `sasl.oauthbearer.allow.unverified.audience`, `sasl.oauthbearer.allow.unverified.issuer`; for producers, `buffer.memory.allocation.strategy`, `client.rack`, `partitioner.rack.aware` | unknown to the built-in clients |
+| Connect worker configs | `internal.topics.automatic.creation.enable` | unknown |
+"""  # noqa: E501
 
 
 def modules() -> Iterator[tuple[str, Path]]:

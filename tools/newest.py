@@ -54,7 +54,7 @@ def failing(python: str, tests: list[str]) -> set[str]:
     """Run these tests, or those of `make test-all`. Returns those that fail."""
     last = CACHE / "v" / "cache" / "lastfailed"  # where pytest keeps them
     last.unlink(missing_ok=True)
-    options = ["--nbval", "-n2", "--dist=loadfile", "--no-loadscope-reorder", "-m", "not soak"]
+    options = ["--nbval", "-n2", "--dist=loadfile", "--no-loadscope-reorder", "-m", "not release"]
     options += ["-q", "--tb=short", "-o", f"cache_dir={CACHE}"]
     code = subprocess.call([python, "-m", "pytest", *options, *tests], stdout=sys.stderr)
     if code and not last.exists():

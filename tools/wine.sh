@@ -58,7 +58,7 @@ kept=$(mktemp -d)
 trap 'rm -rf "$kept"' EXIT
 echo "Windows's Python:"
 MINIKAFKA_TEST_DATA=Z:$kept windows "$place/py/python.exe" -m pytest -p no:cacheprovider \
-    -o addopts=--import-mode=importlib tests/platforms tests/soak/test_chapter_programs.py "$@"
+    -o addopts=--import-mode=importlib tests/platforms tests/release/test_chapter_programs.py "$@"
 if [[ -n $(ls "$kept") ]]; then
     echo "Linux, with the files of that broker:"
     MINIKAFKA_TEST_DATA=$kept "$bin/python" -m pytest -q tests/platforms -k test_a_broker_reads

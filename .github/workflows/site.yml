@@ -22,10 +22,10 @@ jobs:
       contents: read
       pages: read
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-python@v6 # it reads .python-version
+      - uses: actions/setup-python@v7 # it reads .python-version
       - id: pages
         uses: actions/configure-pages@v6
       - run: make site ARGS="--address $ADDRESS --repository $GITHUB_SERVER_URL/$GITHUB_REPOSITORY"

@@ -525,7 +525,7 @@ chart.update_yaxes(title="runs that have a new leader", tickformat=".0%", range=
 # %% [markdown]
 # ## How we measured Apache Kafka
 #
-# `pytest -s tests/soak/test_experiments_beside_kafka.py`, in minikafka's repository, plays the
+# `pytest -s tests/release/test_experiments_beside_kafka.py`, in minikafka's repository, plays the
 # failover and the rebalance on Apache Kafka 4.3.1 with its Java clients. Each of Apache Kafka's
 # figures is from eleven runs on one machine with two cores. We have not tuned the simulator to fit
 # them.

@@ -129,7 +129,7 @@ def test_the_report_is_a_table() -> None:
 
 
 # --- the whole -----------------------------------------------------------------------
-@pytest.mark.soak
+@pytest.mark.release
 def test_a_small_run_fills_every_row() -> None:
     pytest.importorskip("lz4")
     plan = Plan(1, (100,), ("lz4",), beside_apache=False, most_records=300)

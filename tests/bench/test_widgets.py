@@ -13,7 +13,7 @@ pytest.importorskip("playwright", reason="needs playwright")
 
 from bench.chromium import executable
 
-pytestmark = pytest.mark.soak
+pytestmark = pytest.mark.release
 
 
 def in_a_thread(rows: Iterator[Any]) -> list[Any]:

@@ -58,7 +58,7 @@ def folder(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFact
     tests = [test for test in request.session.items if isinstance(test, pytest.Function)]
     visits = [test for test in tests if hasattr(test.module, "BUILT_PAGES")]
     pages = {page for test in visits for page in test.module.BUILT_PAGES}
-    is_soak = any(test.get_closest_marker("soak") for test in visits)
+    is_soak = any(test.get_closest_marker("release") for test in visits)
     folder = tmp_path_factory.mktemp("site") / "minikafka"
     build(folder, None if is_soak else pages)
     return folder

@@ -142,7 +142,7 @@ def test_a_stored_slider_needs_no_python_and_keeps_its_value_when_python_starts(
     assert drawing(chart) != before and drawing(first) == chosen
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_the_last_choice_in_a_menu_is_applied(open_page):
     page = open_page(GROUPS)
     first = page.locator(".cell").first
@@ -163,7 +163,7 @@ def test_the_last_choice_in_a_menu_is_applied(open_page):
     chart.get_by_text("The eager protocol").wait_for()
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_run_first_runs_the_cells_above(open_page):
     page = open_page(GAME)
     cell = page.locator(".exercise")
@@ -216,7 +216,7 @@ def test_a_still_can_be_read_on_a_phone(open_page):
     assert page.evaluate("document.documentElement.scrollWidth") == 390
 
 
-@pytest.mark.soak
+@pytest.mark.release
 @pytest.mark.parametrize("name", PAGES[1:])
 def test_every_chapter_knows_which_cells_need_sockets_and_keeps_its_opening(open_page, name):
     page = open_page(name)

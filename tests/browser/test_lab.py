@@ -301,7 +301,7 @@ def test_nothing_was_asked_from_outside_and_nothing_went_wrong(session: Session)
     assert not session.complaints
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_the_contents_page_sees_the_progress_of_other_notebooks(
     browser: Any, lab: str, progress_file: Path
 ) -> None:
@@ -323,7 +323,7 @@ def test_the_contents_page_sees_the_progress_of_other_notebooks(
     page.close()
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_a_reader_reads_a_rule_and_writes_one(
     browser: Any, lab: str, lab_folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -360,7 +360,7 @@ def test_a_reader_reads_a_rule_and_writes_one(
     page.close()
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_a_learners_function_outlives_the_kernel(
     browser: Any, lab: str, lab_folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -395,7 +395,7 @@ def test_the_search_finds_the_common_questions(browser: Any, folder: Path) -> No
     visit.leave()
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_the_usual_words_find_their_chapter(browser: Any, folder: Path) -> None:
     visit = Visit(browser, folder.as_uri(), "glossary.html")
     visit.page.keyboard.press("/")
@@ -451,7 +451,7 @@ def test_answers_fold_and_exercises_can_be_edited(browser: Any, server: str) -> 
     visit.leave()
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_a_skipped_question_opens_only_its_own_card(browser: Any, server: str) -> None:
     visit = Visit(browser, server, "04_the_producer.html")
     first, *others = visit.page.locator(".mk-card").all()
@@ -461,7 +461,7 @@ def test_a_skipped_question_opens_only_its_own_card(browser: Any, server: str) -
     visit.leave()
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_the_opening_needs_no_python_and_the_projector_stays_on(browser: Any, server: str) -> None:
     visit = Visit(browser, server, "index.html", reduced_motion="reduce")
     page = visit.page
@@ -603,7 +603,7 @@ def test_each_common_question_runs_alone_and_can_be_restored(browser: Any, serve
     visit.leave()
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_a_function_from_one_lesson_is_used_in_the_next(browser: Any, server: str) -> None:
     if not shutil.which("npm"):
         pytest.skip("needs npm to download Pyodide")

@@ -118,7 +118,7 @@ def test_a_late_widget_keeps_its_still_picture_and_then_follows_the_kernel(opene
     assert notebook.complaints == []
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_a_chart_survives_a_reload_and_the_end_of_its_kernel(opened: Open) -> None:
     notebook = opened(CHART)
     (chart,) = run_all(notebook)
@@ -136,7 +136,7 @@ def test_a_chart_survives_a_reload_and_the_end_of_its_kernel(opened: Open) -> No
     assert "model not found" not in chart.inner_text() and "live" not in chart.evaluate(ADVICE)
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_an_outdated_still_picture_does_not_return(opened: Open) -> None:
     notebook = opened(
         "box = two(2)\nbox", "if box.tooltip: box.children = [one(3)]\nbox.tooltip = 'a'"
@@ -204,7 +204,7 @@ AT_REST = "cell => !cell.querySelector(`.mk-first:not([data-progress='1'])`)"
 WORDS = 'cell => [...cell.querySelectorAll("svg text, .mk-small")].map(it => it.textContent).join()'
 
 
-@pytest.mark.soak
+@pytest.mark.release
 @pytest.mark.parametrize("chapter", ["01_the_log", "04_the_producer", "09_groups"])
 def test_after_run_all_every_picture_is_drawn_and_follows_its_control(
     browser: Any, lab: str, lab_folder: Path, chapter: str

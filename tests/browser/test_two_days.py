@@ -105,7 +105,7 @@ def write(path: Path, *cells: str) -> None:
     nbformat.write(notebook, path)
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_a_card_says_if_a_restart_has_kept_its_answer_from_being_saved(
     browser: Any, tmp_path: Path
 ) -> None:
@@ -138,7 +138,7 @@ def test_a_card_says_if_a_restart_has_kept_its_answer_from_being_saved(
         notebook.page.close()
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_a_notebook_lives_through_two_days(browser: Any, tmp_path: Path) -> None:
     progress = tmp_path / "progress.json"
     own = {
@@ -209,7 +209,7 @@ def test_a_notebook_lives_through_two_days(browser: Any, tmp_path: Path) -> None
         notebook.page.close()
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_without_quickjs_widgets_are_live(browser: Any, lab: str, lab_folder: Path) -> None:
     segments = 'SegmentBrowser("orders-0", files=broker.files)'
     setup = SETUP.replace("sim.broker()", "global broker; broker = sim.broker()")

@@ -306,7 +306,7 @@ PLAY = {
 """For each slide, what its notes say to do, and the words that they promise after that."""
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_each_note_does_what_it_promises(browser, server):
     """`PLAY` must have every quotation of a note, and must press every button that it names."""
     if not shutil.which("npm"):

@@ -1,4 +1,4 @@
-"""A teacher and a class, as docs/class-cluster.md describes them. tests/soak has a larger one."""
+"""A teacher and a class, as docs/class-cluster.md describes them. tests/release has more."""
 
 import os
 import re

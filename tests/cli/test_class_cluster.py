@@ -48,7 +48,7 @@ def read(configs, topic):
         return [record.value for record in wait_until(lambda: consumer.poll(1_000))]
 
 
-@pytest.mark.soak
+@pytest.mark.release
 @needs_linux
 def test_a_small_class_does_the_activity(browser, tmp_path):
     pytest.importorskip("starlette", reason="needs the rest extra")

@@ -133,8 +133,8 @@ def test_no_other_chapter_has_a_block_of_commands():
     scripts = [path for path in SCRIPTS.rglob("*.py") if b"```sh" in path.read_bytes()]
     tested = {"00_the_whole_game", "02_segments_and_indexes", "16_on_call", "8_failover", "handout"}
     tested |= {"playground"}
-    tested |= {"22_scaling_out"}  # Apache Kafka's tools: tests/soak/test_scaling_out.py runs them
-    tested |= {"questions"}  # and tests/soak/test_questions.py runs these
+    tested |= {"22_scaling_out"}  # tests/release/test_scaling_out.py runs Apache Kafka's tools
+    tested |= {"questions"}  # and tests/release/test_questions.py runs these
     assert {path.stem for path in scripts} == tested, "add the new commands to this file"
 
 
@@ -198,7 +198,7 @@ def test_a_cluster_and_its_programs(new_terminal, home):
     first.stop()
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_the_tests_of_the_order_service(new_terminal):
     command = mentioned_in("15_a_service_that_survives", "pytest")
     assert "4 passed" in new_terminal("order_service").run(f"SEEDS=1 {command}")
@@ -214,7 +214,7 @@ export_kafka("my_kafka")
 """
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_the_readers_own_kafka(new_terminal, home):
     tests, cluster, produce, consume = (
         each.replace(":9092", f":{TINY_PORT}").replace(":9093", f":{TINY_PORT + 1}")

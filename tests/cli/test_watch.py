@@ -20,7 +20,7 @@ from .watching import kill_the_controller_under_a_page, scrape, shows, watching
 pytest.importorskip("starlette", reason="needs the rest extra")
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_the_page_goes_on_when_its_broker_is_killed(browser, tmp_path):
     page, errors = browser.new_page(), []
     page.on("pageerror", errors.append)
@@ -61,7 +61,7 @@ def class_view(view, size, present, is_rebalancing=False):
     }
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_a_projector_shows_the_whole_class(browser):
     with mk.local_broker() as broker, watching(broker.address) as url:
 

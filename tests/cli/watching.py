@@ -1,4 +1,4 @@
-"""What the tests of `minikafka watch` share with their long versions in tests/soak."""
+"""What the tests of `minikafka watch` share with their long versions in tests/release."""
 
 import re
 import subprocess

@@ -89,7 +89,7 @@ def test_the_tables_end_equal_under_faults(seed, tmp_path):
     copy_with_faults(seed, tmp_path)
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_a_seed_has_one_run(tmp_path_factory):
     assert len({copy_with_faults(3, tmp_path_factory.mktemp("run")) for _ in range(2)}) == 1
 

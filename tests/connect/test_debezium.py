@@ -112,7 +112,7 @@ def test_each_setting_is_compared():
     assert {each.name for each in PostgresConfig.TABLE} - compared == {"database.password"}
 
 
-@pytest.mark.soak
+@pytest.mark.release
 @pytest.mark.real_time
 @pytest.mark.parametrize("settings", SETTINGS, ids=lambda each: "=".join(min(each.items())))
 def test_the_records_are_debeziums(settings, both):
@@ -123,7 +123,7 @@ def test_the_records_are_debeziums(settings, both):
         assert list(map(shared, ours[topic])) == list(map(shared, theirs[topic])), topic
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_the_documented_differences(both):
     tables = """CREATE TABLE t (id int PRIMARY KEY, at timestamp(3), list int[], span interval,
             cost money, n numeric(5), must int NOT NULL, maybe int DEFAULT 7,

@@ -1,4 +1,4 @@
-"""Borrowed names: the originals are the judges. tests/soak has all of their cases."""
+"""Borrowed names: the originals are the judges. tests/release has all of their cases."""
 
 import json
 import re
@@ -31,7 +31,7 @@ def test_a_sample_of_the_cases(tmp_path):
     assert counts["same"] > 0.7 * len(sample)
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_a_sample_for_the_older_settings_of_deletes(tmp_path):
     sample = [each for each in cases.older_unwraps() if len(each["transforms"][0]) <= 3][::2]
     counts = judge.check(sample, tmp_path, is_older=True)

@@ -89,7 +89,7 @@ def stage(cluster: Cluster, admin: Admin) -> Iterator[Stage]:
             member.end(signal.SIGKILL)
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_upgrade_join_leave_stall_failover_and_crash(
     kafka_tool: Callable[..., str], cluster: Cluster, admin: Admin, stage: Stage
 ) -> None:

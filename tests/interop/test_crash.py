@@ -161,7 +161,7 @@ def lose_power(partition: Path, random: Random) -> int:
 
 
 @needs_process
-@pytest.mark.soak
+@pytest.mark.release
 def test_what_was_not_flushed_ends_in_a_clean_prefix(own_server: Server) -> None:
     random = Random(11)
     create_topic(own_server, "cut")

@@ -143,7 +143,7 @@ def test_work_in_a_thread_may_take_longer_than_the_session(billing):
     assert billing.finish() == 0
 
 
-@pytest.mark.soak
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("edits", "limit"),
     [(SLOW, "session_timeout_ms"), (SLOW | IN_A_THREAD, "max_poll_interval_ms")],

@@ -266,7 +266,7 @@ class Stage:
         return {index: end - read[index] for index, end in ends.items() if end > read[index]}
 
 
-@pytest.mark.soak
+@pytest.mark.release
 @pytest.mark.timeout(900)  # the first time, Go builds its client
 def test_groups_of_many_clients(server_class: type[Server], tmp_path: Path) -> None:
     configs = {"group_min_session_timeout_ms": "1000", **QUICK_RETURN.get(server_class, {})}

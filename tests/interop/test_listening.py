@@ -160,7 +160,7 @@ def restart_all(sim: mk.Simulator, after_ms: int) -> None:
         broker.restart()
 
 
-@pytest.mark.soak
+@pytest.mark.release
 @pytest.mark.parametrize("brokers", [1, 3])
 @pytest.mark.parametrize("client", NAMES)
 def test_two_copies_of_a_producer_keep_their_nodes(client: str, brokers: int) -> None:

@@ -211,7 +211,7 @@ def test_kafkas_decoder_reads_the_snapshots_of_all(cluster: Cluster, tool: Tool)
         assert "metadata.version" in told and "Could not" not in told
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_nothing_is_lost_whoever_leads_or_stops(cluster: Cluster, tool: Tool) -> None:
     """Both kinds lead the partitions and coordinate the group; then brokers stop, and die."""
     create(cluster, TOPIC, [[1, 2, 3], [2, 3, 1], [3, 1, 2]], **{"min.insync.replicas": "2"})
@@ -253,7 +253,7 @@ def test_nothing_is_lost_whoever_leads_or_stops(cluster: Cluster, tool: Tool) ->
             until(lambda name=f"{topic}-{index}": are_equal(cluster, name))
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_transactions_span_both_kinds_and_survive_a_move_between_them(cluster: Cluster) -> None:
     """Each broker leads a partition, and in turn takes over the coordinator's open transactions.
 

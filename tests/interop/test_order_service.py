@@ -99,7 +99,7 @@ def test_the_final_service_runs_unchanged_and_stops_on_sigterm(address, tmp_path
 
 
 @needs_process
-@pytest.mark.soak  # the group waits 10 s for the killed member
+@pytest.mark.release  # the group waits 10 s for the killed member
 def test_a_kill_at_the_commit_repeats_the_same_order_as_in_the_simulator(address, tmp_path):
     script, chapter = tmp_path / "version_1.py", definitions(SCRIPT)
     code = "\n\n".join([IMPORTS, *(chapter[name] for name in ("GROUP", "KILL", "version_1"))])

@@ -28,7 +28,7 @@ def add(value):
 
 
 @needs_process
-@pytest.mark.soak  # the group waits 10 s for the killed member
+@pytest.mark.release  # the group waits 10 s for the killed member
 @pytest.mark.parametrize(
     ("name", "when", "words", "times"),
     [
@@ -71,7 +71,7 @@ def add_once(value, calls=[]):
 """
 
 
-@pytest.mark.soak
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("name", "partitions", "number", "lost"),
     [

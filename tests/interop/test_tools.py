@@ -40,7 +40,7 @@ def test_topics_are_created_described_and_deleted(
     assert "PartitionCount: 3" in described and "retention.ms=100000" in described
     assert described.count("Leader: 1\tReplicas: 1\tIsr: 1") == 3
     configs = kafka_tool(
-        "kafka.admin.ConfigCommand",
+        f"{TOOLS}.ConfigCommand",
         *("--bootstrap-server", server.address),
         *("--describe", "--entity-type", "topics", "--entity-name", "tools"),
     )
@@ -59,7 +59,7 @@ def test_administration(server: Server, kafka_tool: Callable[..., str], tmp_path
         """Apache Kafka's broker learns of a change a little after its controller has answered."""
         wait_until(lambda: (words in tool(name, "--describe", *arguments)) == is_there)
 
-    topics, configs = f"{TOOLS}.TopicCommand", "kafka.admin.ConfigCommand"
+    topics, configs = f"{TOOLS}.TopicCommand", f"{TOOLS}.ConfigCommand"
     tool(topics, "--create", "--topic", "admin", "--partitions", "1", "--replication-factor", "1")
     wait_until(lambda: "admin" in tool(topics, "--list").split())
     tool(topics, "--alter", "--topic", "admin", "--partitions", "3")
@@ -247,7 +247,7 @@ def test_a_cluster_is_described_and_steered(
     endpoints = tool("ClusterTool", "list-endpoints")
     assert endpoints.count("unfenced") == 3
     levels = ("--entity-type", "broker-loggers", "--entity-name", "2")
-    configs = "kafka.admin.ConfigCommand"
+    configs = f"{TOOLS}.ConfigCommand"
     kafka_tool(configs, *at, "--alter", *levels, "--add-config", "root=ERROR")
     assert "root=ERROR" in kafka_tool(configs, *at, "--describe", *levels)
 
@@ -291,7 +291,7 @@ def test_controllers_answer_the_tools_that_ask_them_directly(
     assert "Cluster ID: " in told
     told = kafka_tool(f"{TOOLS}.FeatureCommand", *at, "describe")
     assert re.search(r"metadata.version\s+SupportedMinVersion: 3.9-IV0", told)
-    configs = ("kafka.admin.ConfigCommand", *at)
+    configs = (f"{TOOLS}.ConfigCommand", *at)
     every = ("--entity-type", "brokers", "--entity-default")
     kafka_tool(*configs, "--alter", *every, "--add-config", "log.retention.ms=70000")
     assert "log.retention.ms=70000" in kafka_tool(*configs, "--describe", *every)
@@ -308,7 +308,7 @@ log.dirs={directory}
 """
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_a_controller_joins_a_cluster_that_kafkas_tool_has_formatted(
     tmp_path: Path, kafka_tool: Callable[..., str]
 ) -> None:

@@ -70,7 +70,7 @@ def test_04_a_large_message_must_pass_two_limits(cluster, kafka):
     assert [error and error.name() for error in errors] == [None, "MSG_SIZE_TOO_LARGE"]
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_04_a_producer_does_not_survive_a_fork(cluster, kafka):
     def main():
         inherited = client.Producer(kafka)
@@ -88,7 +88,7 @@ def test_04_a_producer_does_not_survive_a_fork(cluster, kafka):
     assert log_of(cluster.address, "forked") == [(0, "after")]
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_05_only_a_committed_offset_wins_over_earliest(cluster, kafka):
     def read(reset, seconds):
         with client.Consumer(kafka | {"group.id": "first", "auto.offset.reset": reset}) as billing:
@@ -102,7 +102,7 @@ def test_05_only_a_committed_offset_wins_over_earliest(cluster, kafka):
     assert [read("latest", 15), read("earliest", 60), read("earliest", 8)] == [None, b"tea", None]
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_06_below_the_minimum_an_order_with_acks_1_is_acknowledged_but_invisible(cluster, kafka):
     def in_sync():
         return len(admin.describe_topics(["alone"])["alone"].partitions[0].in_sync_replicas)
@@ -124,7 +124,7 @@ def test_06_below_the_minimum_an_order_with_acks_1_is_acknowledged_but_invisible
         assert in_sync() == 2 and high_watermark() == 1
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_08_which_option_lists_a_partition_without_a_spare_copy(cluster):
     def listed(option):
         arguments = "--bootstrap-server", cluster.nodes[1].address, "--topic", "one|two|three"

@@ -199,7 +199,7 @@ def test_work_that_is_too_slow_ends_the_loop_with_its_reason(billing, capsys):
     assert "RuntimeError: KafkaError{code=_MAX_POLL_EXCEEDED" in capsys.readouterr().out
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_a_higher_limit_lets_the_slow_order_pass(billing):
     billing.start_two(**IMPATIENT | {"max.poll.interval.ms": 20_000})
     billing.sell(["slow", "cake"])
@@ -207,7 +207,7 @@ def test_a_higher_limit_lets_the_slow_order_pass(billing):
     assert billing.bills() == ["A slow", "A cake"]
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_the_partition_of_a_killed_member_waits_for_the_session_timeout(billing):
     a, _ = billing.start_two(**IMPATIENT)
     a.kill()
@@ -217,7 +217,7 @@ def test_the_partition_of_a_killed_member_waits_for_the_session_timeout(billing)
     assert time.monotonic() - killed > 5
 
 
-@pytest.mark.soak
+@pytest.mark.release
 @pytest.mark.parametrize("newcomer", [None, "A", "C"], ids=["alone", "it moves", "it stays"])
 def test_a_paused_member_can_work_for_longer_than_the_limit(billing, newcomer):
     """The steps of the folded paragraph, in member B."""
@@ -252,7 +252,7 @@ def test_a_paused_member_can_work_for_longer_than_the_limit(billing, newcomer):
         assert member.poll(60).value() == {None: b"cake", "A": b"pie", "C": b"tea"}[newcomer]
 
 
-@pytest.mark.soak
+@pytest.mark.release
 @pytest.mark.parametrize(
     "protocol",
     [{"partition.assignment.strategy": "cooperative-sticky"}, {"group.protocol": "consumer"}],

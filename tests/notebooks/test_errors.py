@@ -247,7 +247,7 @@ def mistakes_of(client, quoted, at):
                 )
 
 
-@pytest.mark.soak
+@pytest.mark.release
 @pytest.mark.real_time
 def test_each_client_prints_what_the_tables_quote(tmp_path):
     for module in "confluent_kafka", "kafka", "aiokafka":

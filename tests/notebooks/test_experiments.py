@@ -12,7 +12,7 @@ import pytest
 import minikafka as mk
 from minikafka.lab import sweep
 
-pytestmark = [pytest.mark.slow, pytest.mark.simulated]
+pytestmark = pytest.mark.slow
 
 NOTEBOOK = Path(__file__).parents[2] / "notebooks/experiments.ipynb"
 CELLS = json.loads(NOTEBOOK.read_bytes())["cells"]
@@ -57,7 +57,7 @@ def summary(values):
     return f"{median(values):.1f} ({min(values):.1f} to {max(values):.1f})"
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_batching_buys_fewer_requests_and_costs_waiting():
     (requests, small_ms), (_, large_ms) = batching()
     assert 0.2 < requests["5"] / requests["0"] < 0.3 and small_ms["5"] <= small_ms["0"]
@@ -77,13 +77,13 @@ def test_acks_all_doubles_one_order_and_costs_a_burst_more(batch_size, factor):
     assert round(every[1] / one[1]) == 2 and round(every[10_000] / one[10_000]) == factor
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_acks_all_waits_for_the_other_region():
     one, every = curves("burst", "one region", "two regions")
     assert one[1] < 2 and 70 < every[1] < 80
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_compression_pays_while_the_link_is_slower_than_the_codec():
     none, gzip, zstd = curves("upload")
     assert 5 < gzip[10] / none[10] < 7 and 5 < zstd[10] / none[10] < 7
@@ -115,7 +115,7 @@ def test_a_failover_takes_about_one_session():
         assert f"\n| {session_s} | {summary(values)} |" in TEXT, "copy this into the table"
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_a_hung_leader_costs_the_request_timeout():
     (waits_s,) = curves("failover", ".kill()", ".pause()")
     assert [*waits_s.values()] == pytest.approx([30] * 3, abs=1)
@@ -134,7 +134,7 @@ def rebalances(slow_ms):
     return {key: median(values) for key, values in waits_s.items()}
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_a_slow_member_stops_all_partitions_only_in_an_eager_rebalance():
     waits_s = rebalances(slow_ms=10_000)
     assert [key for key in waits_s if waits_s[key] < 0.5] == [
@@ -145,7 +145,7 @@ def test_a_slow_member_stops_all_partitions_only_in_an_eager_rebalance():
     assert waits_s["KIP-848", "moves"] < 5
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_with_quick_members_eager_pauses_least():
     waits_s = rebalances(slow_ms=0)
     assert waits_s["eager", "moves"] < 0.1 < 1 < waits_s["KIP-848", "moves"]
@@ -225,7 +225,7 @@ def deploys(*change):
     return runs
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_static_members_avoid_rebalances_but_leave_their_partitions_unread():
     for (down_s, membership), rows in deploys().items():
         for row in rows:
@@ -239,7 +239,7 @@ def test_static_members_avoid_rebalances_but_leave_their_partitions_unread():
             assert row["read_again"] == 0
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_killed_static_members_recover_sooner():
     runs = deploys("is_killed=False", "is_killed=True")
     assert all(row["no_reader_s"] < 5 for row in runs[4, "static"])
@@ -267,7 +267,7 @@ def elections(changes, ranges):
     return times_ms
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_an_election_needs_randomness():
     names = run("election")
     curves_ms = {each.name: each for each in names["chart"].data}

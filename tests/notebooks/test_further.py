@@ -97,7 +97,7 @@ def test_the_opening_of_chapter_21_has_the_bytes_of_its_own_login():
     assert names["login_request"] in names["overheard"](names["plain"], "shop")
 
 
-@pytest.mark.soak
+@pytest.mark.release
 @pytest.mark.slow
 def test_the_loss_of_chapter_11_begins_when_the_controller_gives_up():
     for row in variables("11")["rows"]:

@@ -1,7 +1,7 @@
 """Each cell of questions.ipynb proves its answer, and each link of that page finds its section.
 
-test_errors.py provokes the page's error messages, and tests/soak/test_questions.py runs its cells
-and its commands on Apache Kafka.
+test_errors.py provokes the page's error messages, and tests/release/test_questions.py runs its
+cells and its commands on Apache Kafka.
 """
 
 import ast

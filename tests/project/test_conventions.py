@@ -222,7 +222,7 @@ def test_each_test_runs_in_one_lane_and_the_deterministic_one_refuses_sockets(
         def test_slow(): pass
         @pytest.mark.real_time
         def test_server(): pass
-        @pytest.mark.soak
+        @pytest.mark.release
         def test_soak(): pass
     """
     files = {"tests/rules/test_a": tests, "tests/interop/test_b": "def test_client(): pass"}

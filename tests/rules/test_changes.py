@@ -24,7 +24,7 @@ SAME = [
 ]
 
 
-@pytest.mark.soak
+@pytest.mark.release
 @pytest.mark.slow
 @pytest.mark.skipif(not hasattr(os, "fork"), reason="needs fork")
 def test_each_change_that_survives_means_the_same():

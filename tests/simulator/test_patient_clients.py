@@ -1,6 +1,6 @@
 """Clients wait for a silent broker as Java's do.
 
-tests/soak/test_experiments_beside_kafka.py measures a hung leader on Apache Kafka.
+tests/release/test_experiments_beside_kafka.py measures a hung leader on Apache Kafka.
 """
 
 import pytest

@@ -17,7 +17,7 @@ def has_bytecode(worker: Path) -> bool:
         return any(name.endswith(".pyc") for name in archive.namelist())
 
 
-@pytest.mark.soak
+@pytest.mark.release
 @pytest.mark.slow
 def test_two_builds_have_the_same_bytes(tmp_path: Path) -> None:
     first, second = (tmp_path / name / build.add_kernel(tmp_path / name) for name in "ab")

@@ -274,7 +274,7 @@ def test_what_pages_share_is_there_once(tmp_path: Path) -> None:
     assert len(list((tmp_path / "site/assets").glob("widget-*.js"))) == 1
 
 
-@pytest.mark.soak
+@pytest.mark.release
 @pytest.mark.slow
 def test_without_npm_the_pages_are_built_without_the_kernel(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]

@@ -97,7 +97,7 @@ def set_up_offline(venv, **variables):
     return (done.stdout + done.stderr).decode()
 
 
-@pytest.mark.soak
+@pytest.mark.release
 @pytest.mark.slow
 def test_an_environment_without_pip_gets_it_and_its_commands_survive_two_moves(tmp_path):
     venv = tmp_path / "Downloads/.venv"

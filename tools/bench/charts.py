@@ -15,6 +15,8 @@ from pathlib import Path
 from typing import Any
 
 FOLDER = Path(__file__).with_name("measured")
+MEASURED_VERSION = "4.3.1"
+"""The version of Apache Kafka in the stored tables. Change it when you measure them again."""
 
 
 def stored(name: str) -> dict[str, Any]:

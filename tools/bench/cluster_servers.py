@@ -23,7 +23,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
 
-from bench.servers import FAST, LIGHT, ApacheKafka, Minikafka, Server
+from bench.servers import FAST, LIGHT, OUR_LEVELS, ApacheKafka, Minikafka, Server
 from minikafka.engine.broker.settings.cluster_file import VOTERS, membership_of
 from minikafka.engine.launch.processes import LocalCluster, node_command
 from minikafka.engine.properties import read_properties
@@ -89,6 +89,10 @@ class Cluster(LocalCluster[Server]):
     ) -> None:
         settings = NO_DELAY | {key.replace("_", "."): value for key, value in configs.items()}
         super().__init__(directory, kinds, controllers, settings)
+        theirs = [node for node in self.nodes.values() if isinstance(node, ApacheKafka)]
+        if len(theirs) < len(self.nodes):
+            for node in theirs:
+                node.format_options = [OUR_LEVELS]
 
     def __enter__(self) -> Cluster:
         self.start()

@@ -42,6 +42,8 @@ from minikafka.engine.security.config import PROTOCOLS
 from minikafka.wire.types import uuid_text
 
 KAFKA_VERSION = "4.4.0"
+OUR_LEVELS = "--release-version=4.3"
+"""Makes Kafka's storage tool use feature levels that our nodes support."""
 
 LIGHT = "-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"
 """JVM options for tests: a fast start, at the cost of peak speed."""
@@ -196,6 +198,7 @@ class ApacheKafka(Server):
     """Apache Kafka with broker and controller in one process (KRaft, combined mode)."""
 
     name = "Apache Kafka"
+    format_options: Sequence[str] = ()
 
     def __init__(self, directory: Path, *, jvm: Sequence[str] = LIGHT, **configs: str) -> None:
         super().__init__(directory, **configs)
@@ -220,7 +223,7 @@ class ApacheKafka(Server):
         config = str(self._properties)
         # One argument, because an id that begins with a dash would be parsed as an option.
         cluster = f"--cluster-id={self.cluster_id}"
-        run_tool("kafka.tools.StorageTool", "format", cluster, "-c", config)
+        run_tool("kafka.tools.StorageTool", "format", cluster, "-c", config, *self.format_options)
 
     def properties(self) -> str:
         """The contents of the node's server.properties."""

@@ -23,13 +23,12 @@ from pathlib import Path
 from typing import Any
 
 from bench.broker import APACHE, OURS
-from bench.charts import LogScale, store
-from bench.servers import KAFKA_VERSION
+from bench.charts import MEASURED_VERSION, LogScale, store
 from bench.trade import BATCH_SIZES, LINGER_MS, MEASURES, thousands
 from minikafka.viz.render.shapes import Picture
 
 NAME = "trade"
-NAMES = {OURS: "minikafka", APACHE: f"Apache Kafka {KAFKA_VERSION}"}
+NAMES = {OURS: "minikafka", APACHE: f"Apache Kafka {MEASURED_VERSION}"}
 DRAWN = "records_per_s", "p50_ms", "p99_ms"
 TARGET_ERROR = 0.25
 

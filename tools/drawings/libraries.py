@@ -26,10 +26,9 @@ from pathlib import Path
 from typing import Any
 
 from bench.broker import APACHE, OURS
-from bench.charts import LogScale, store
+from bench.charts import MEASURED_VERSION, LogScale, store
 from bench.clients import BROKERS, WAYS, in_words, size
 from bench.drivers import LIBRARIES
-from bench.servers import KAFKA_VERSION
 from minikafka.viz.render.shapes import Picture
 
 NAME = "clients"
@@ -107,7 +106,7 @@ def axis(table: dict[str, Any], way: str, left: float, right: float) -> LogScale
 def _head(picture: Picture, table: dict[str, Any]) -> None:
     """Title, benchmark setup and legend."""
     picture.text(0, 15, "How many records per second does each library move?", size=17, bold=1)
-    versions = {OURS: "our broker", APACHE: f"Apache Kafka {KAFKA_VERSION}"}
+    versions = {OURS: "our broker", APACHE: f"Apache Kafka {MEASURED_VERSION}"}
     brokers = " and ".join(versions[name] for name in unique(table, "broker"))
     setting = f"Python writes and reads one topic, acks=all; {brokers} in one run"
     picture.text(0, 38, f"{setting} on {table['machine']['cpus']} CPUs", "ink-2")

@@ -21,8 +21,7 @@ from pathlib import Path
 from typing import Any
 
 from bench.broker import APACHE, MEASURES, OURS, short
-from bench.charts import LogScale, store
-from bench.servers import KAFKA_VERSION
+from bench.charts import MEASURED_VERSION, LogScale, store
 from minikafka.viz.render.shapes import Picture
 
 NAME = "speed"
@@ -103,7 +102,7 @@ def places() -> list[tuple[str, str, float]]:
 def _head(picture: Picture, table: dict[str, Any]) -> None:
     """Title, benchmark setup and legend."""
     plan, cpus = table["plan"], table["machine"]["cpus"]
-    title = f"How many times better than Apache Kafka {KAFKA_VERSION}?"
+    title = f"How many times better than Apache Kafka {MEASURED_VERSION}?"
     picture.text(0, 15, title, size=17, bold=1)
     size = f"{plan['size_bytes'] / 1e6:,.0f} MB"
     setting = f"one broker each in one run on {cpus} CPUs, with librdkafka, {size} per round"

@@ -327,6 +327,9 @@ class ConsumerGroup:
         if not self._maybe_downgrade(self, member, why, now):
             records = self._member_tombstones(member.member_id)
             records += self._subscription_records(member.metadata, NO_METADATA)
+            if len(self.members) == 1:  # an empty group has nothing to assign (KAFKA-20442)
+                value = TargetEpochValue(self.epoch + 1)
+                records.append(GroupRecord(TargetEpochKey(self.group_id), value))
             self._write(records, now, "member_left", member=member.member_id, why=why)
 
     # --- the three steps ----------------------------------------------------------------

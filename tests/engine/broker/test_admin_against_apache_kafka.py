@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import time
+from functools import partial
 from typing import Any
 
 import pytest
 
+from minikafka.engine.group.config import GroupConfig
 from minikafka.record.builder import BatchBuilder
 from minikafka.wire.messages.alter_client_quotas import (
     AlterClientQuotasRequest,
@@ -68,7 +70,7 @@ from minikafka.wire.messages.offset_for_leader_epoch import (
 from minikafka.wire.messages.update_features import FeatureUpdateKey, UpdateFeaturesRequest
 from tests.waiting import wait_until
 
-from .judge import TIMEOUT_MS, Judge, both, led, make_topic, soon
+from .judge import TIMEOUT_MS, Judge, Peer, both, led, make_topic, soon
 from .talk import batch_of, produce_request
 
 
@@ -338,23 +340,35 @@ GROUP_CHANGES = [
 ]
 
 
+NEW_GROUP_CONFIGS = (
+    "errors.deadletterqueue.copy.record.enable",
+    "errors.deadletterqueue.topic.name",
+    "streams.assignor.name",
+    "streams.rack.aware.assignment.tags",
+)
+"""New in Apache Kafka 4.4, and not implemented (docs/FIDELITY.md)."""
+
+
 def test_group_configs(judge: Judge) -> None:
     def listed(*kinds: int) -> ListConfigResourcesRequest:
         return ListConfigResourcesRequest(resource_types=list(kinds))
 
-    both(judge, described(GROUP, "g"), range(1, 5))
+    (result,) = judge.peers["kafka"].ask(described(GROUP, "g"), 4).results
+    assert {each.name for each in result.configs} == {*GroupConfig.TABLE.keys, *NEW_GROUP_CONFIGS}
+    everything = described(GROUP, "g", *GroupConfig.TABLE.keys)
+    both(judge, everything, range(1, 5))
     both(judge, described(GROUP, ""), range(1, 5))
     for changes in GROUP_CHANGES:
         both(judge, changed(GROUP, "g", changes, validate_only=True), range(2))
         both(judge, changed(GROUP, "g", changes), range(2))
     both(judge, changed(GROUP, "", GROUP_CHANGES[0]), range(2))
-    soon(judge, described(GROUP, "g"), 4)
+    soon(judge, everything, 4)
     soon(judge, listed(GROUP), 1)
     wanted = [OldAlterableConfig("streams.session.timeout.ms", "46000")]
     both(judge, AlterConfigsRequest([OldAlterConfigsResource(GROUP, "g", wanted)]), range(3))
-    soon(judge, described(GROUP, "g"), 4)
+    soon(judge, everything, 4)
     both(judge, AlterConfigsRequest([OldAlterConfigsResource(GROUP, "g", [])]), range(3))
-    soon(judge, described(GROUP, "g"), 4)
+    soon(judge, everything, 4)
     soon(judge, listed(GROUP), 1)
 
 
@@ -384,18 +398,24 @@ def test_broker_configs_change_while_it_runs(judge: Judge) -> None:
 
 
 def test_features_stay_as_they_are(judge: Judge) -> None:
-    for feature, level, upgrade_type in [
-        ("metadata.version", 30, 1),
+    current = {judge.peers["ours"]: 30, judge.peers["kafka"]: 33}
+
+    def update(feature: str, level: int | None, upgrade_type: int, peer: Peer) -> Any:
+        key = FeatureUpdateKey(feature, current[peer] if level is None else level)
+        key.upgrade_type = upgrade_type
+        return UpdateFeaturesRequest(TIMEOUT_MS, [key], validate_only=True)
+
+    for asked in [
+        ("metadata.version", None, 1),
         ("metadata.version", 29, 1),
         ("metadata.version", 29, 2),
         ("metadata.version", 99, 1),
         ("metadata.version", 0, 1),
-        ("metadata.version", 30, 7),
+        ("metadata.version", None, 7),
         ("nowhere", 1, 1),
     ]:
-        update = FeatureUpdateKey(feature, level, upgrade_type=upgrade_type)
-        request = UpdateFeaturesRequest(TIMEOUT_MS, [update], validate_only=True)
-        both(judge, request, range(1, 3))
+        for version in 1, 2:
+            judge.agree(partial(update, *asked), version)
     both(judge, UpdateFeaturesRequest(TIMEOUT_MS, []), range(3))
 
 

@@ -41,8 +41,12 @@ def test_the_apis_are_declared_in_the_versions_that_kafka_advertises(judge: Judg
     )
     theirs = {api.api_key: (api.min_version, api.max_version) for api in answer.api_keys}
     theirs[0] = (3, theirs[0][1])  # advertised from 0 on, refused below 3 (KAFKA-18659)
-    for key in (77, 78, 79, *range(83, 93)):  # those of share groups and streams groups
+    for key in (77, 78, 79, *range(83, 94)):  # those of share groups and streams groups
         del theirs[key]
+    del theirs[94]  # this API and the next three versions are new in 4.4 (docs/FIDELITY.md)
+    for key, newest in (18, 5), (28, 6), (42, 3):
+        assert theirs[key] == (0, newest)
+        theirs[key] = (0, newest - 1)
     assert theirs == {key: tuple(REQUESTS[key].VERSIONS) for key in theirs}
     assert set(API_KEYS) - set(theirs) == {71, 72}  # telemetry: only with a plug-in that takes it
 

@@ -131,7 +131,7 @@ def told() -> Told:
     return Told(verdicts, [Key(*row.split("\t")) for row in answers[len(asked) :]])
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_a_broker_starts_with_what_apache_kafka_starts_with(told: Told) -> None:
     wrong = []
     for configs, verdict in told.verdicts.items():
@@ -200,7 +200,7 @@ def test_what_never_changes_in_apache_kafka_does_not_here(judge: Judge, told: To
 # --- what is shown ---
 def test_the_list_of_kafkas_configs_is_kafkas(told: Told) -> None:
     rows = [f"{key.name} {key.type} {key.default or EMPTY} {key.changes}\n" for key in told.keys]
-    text = "# Apache Kafka 4.3's broker configs: name, type, default, update mode.\n" + "".join(
+    text = "# Apache Kafka 4.4's broker configs: name, type, default, update mode.\n" + "".join(
         rows
     )
     path = Path(described.__file__).with_name("kafka_configs.txt")

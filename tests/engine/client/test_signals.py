@@ -1,4 +1,4 @@
-"""Ctrl-C and SIGTERM lose no accepted record and skip no unread record. See also tests/soak/."""
+"""Ctrl-C and SIGTERM lose no accepted record and skip no unread record. See also tests/release/."""
 
 from __future__ import annotations
 

@@ -37,7 +37,6 @@ RARE = {
 }
 
 
-@pytest.mark.simulated
 @pytest.mark.sample(where=lambda seed: seed < 8 or seed in RARE)
 @pytest.mark.parametrize("seed", sorted({*SEEDS, *RARE}))
 def test_a_cluster_survives(seed: int) -> None:

@@ -1,6 +1,6 @@
 """Work on many partitions runs in slices, and costs no more than their number.
 
-These tests count operations. tests/soak/test_many_partitions.py measures real processes.
+These tests count operations. tests/release/test_many_partitions.py measures real processes.
 """
 
 from __future__ import annotations

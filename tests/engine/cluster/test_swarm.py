@@ -1,6 +1,6 @@
 """A sample of the swarm search, and the shrunk stories of the bugs that it has found.
 
-tests/soak/test_chaos.py has the whole search.
+tests/release/test_chaos.py has the whole search.
 """
 
 from pathlib import Path
@@ -21,8 +21,6 @@ from tests.chaos.schedules import (
     schedule_text,
 )
 from tests.engine.cluster import bugs
-
-pytestmark = pytest.mark.simulated
 
 STORIES = Path(__file__).parents[2] / "scenarios/chaos"
 

@@ -9,7 +9,7 @@ from tests.chaos.chaos import Chaos
 from tests.chaos.schedules import read_schedule
 from tests.engine.cluster.test_swarm import STORIES, of_seed
 
-pytestmark = [pytest.mark.simulated, pytest.mark.slow]
+pytestmark = pytest.mark.slow
 
 
 def story(old="", new="", rules=None):

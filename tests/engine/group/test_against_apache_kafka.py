@@ -142,7 +142,7 @@ def test_kafkas_dump_tool_prints_the_records(ours: Conversation) -> None:
     assert (offset["offset"], offset["leaderEpoch"], offset["metadata"]) == (42, 3, "café")
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_a_partition_moves_to_apache_kafka_and_back(ours: Conversation, tmp_path: Path) -> None:
     member, generation = join(ours.ask, "g")
     commit(ours.ask, "g", 42, member, generation)

@@ -62,7 +62,7 @@ def test_another_broker_at_the_port_is_not_mistaken_for_the_node(take_ports, tmp
         assert cluster.nodes[1].port not in calls[BROKERS]
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_apache_kafka_moves_to_other_ports_too(take_ports, tmp_path):
     calls = take_ports([CONTROLLERS])
     try:

@@ -111,7 +111,12 @@ def apache(pem, tmp_path_factory):
     try:
         for mechanism in scram.MECHANISMS:
             run_tool(
-                *("kafka.admin.ConfigCommand", "--bootstrap-server", server.address, "--alter"),
+                *(
+                    "org.apache.kafka.tools.ConfigCommand",
+                    "--bootstrap-server",
+                    server.address,
+                    "--alter",
+                ),
                 *("--user", "alice", "--add-config", f"{mechanism}=[password={USERS['alice']}]"),
             )
         yield found

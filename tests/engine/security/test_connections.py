@@ -61,7 +61,7 @@ class Line:
         self.sock.close()
 
 
-@pytest.fixture(params=["minikafka", pytest.param("apache", marks=pytest.mark.soak)])
+@pytest.fixture(params=["minikafka", pytest.param("apache", marks=pytest.mark.release)])
 def listeners(request):
     if request.param == "apache":
         return request.getfixturevalue("apache")

@@ -95,7 +95,9 @@ def test_kafka_configs_and_kafka_acls_let_a_new_user_in(brokers, kafka_tool, tmp
     topic, root = kafka.topic(), java_file(kafka, "root", "PLAIN", tmp_path)
 
     def configs(*arguments):
-        return kafka_tool("kafka.admin.ConfigCommand", *root, "--user", "bob", *arguments)
+        return kafka_tool(
+            "org.apache.kafka.tools.ConfigCommand", *root, "--user", "bob", *arguments
+        )
 
     def acls(*arguments):
         return kafka_tool("org.apache.kafka.tools.AclCommand", *root, "--topic", topic, *arguments)

@@ -9,7 +9,7 @@ import pytest
 
 import minikafka as mk
 from bench.cluster_servers import ApacheNode, MinikafkaNode
-from bench.servers import free_ports, run_tool
+from bench.servers import OUR_LEVELS, free_ports, run_tool
 from minikafka.engine.broker.settings.config import AUTHORIZER
 from minikafka.engine.properties import properties_text
 from minikafka.engine.security.config import jaas_text
@@ -82,7 +82,7 @@ class Cluster:
             file.write_text(properties_text(configs))
             formatting = ("format", "-c", str(file), f"--cluster-id={CLUSTER_ID}", *FIRST_USERS)
             if kind is ApacheNode:
-                run_tool("kafka.tools.StorageTool", *formatting)
+                run_tool("kafka.tools.StorageTool", *formatting, OUR_LEVELS)
             else:
                 subprocess.run(
                     [sys.executable, "-m", "minikafka", "storage", *formatting], check=True

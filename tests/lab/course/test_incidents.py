@@ -19,7 +19,6 @@ from minikafka.lab.course.incidents.reports import progress as places
 
 pytestmark = [
     pytest.mark.slow,
-    pytest.mark.simulated,
     pytest.mark.sample(where=lambda seed=0: seed == 0),
 ]
 each_seed = pytest.mark.parametrize("seed", range(20))

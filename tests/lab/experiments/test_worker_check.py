@@ -130,7 +130,7 @@ def test_workers_agree_after_a_change(service, caplog, change, count, name):
     assert f"{STAYS}: {name} " in caplog.text
 
 
-@pytest.mark.soak
+@pytest.mark.release
 @pytest.mark.slow
 def test_a_search_agrees_and_blames_no_set_after_a_change(service):
     service.COUNT = 3

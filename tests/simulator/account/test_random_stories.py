@@ -168,14 +168,12 @@ def check_overview(story, overview):
 
 @pytest.mark.sample(where=lambda seed: seed < 5)
 @pytest.mark.slow
-@pytest.mark.simulated
 @pytest.mark.search("seed", range(16))
 def test_a_random_story(seed):
     check_story(KINDS[seed % len(KINDS)](seed))
 
 
 @pytest.mark.slow
-@pytest.mark.simulated
 @pytest.mark.search("seed", range(3))
 def test_a_story_with_replaced_disks(seed):
     check_story(ReplacedDisks(seed))
@@ -212,7 +210,6 @@ def test_a_rare_story(seed):
 
 @pytest.mark.sample(where=lambda seed: seed < 4)
 @pytest.mark.slow
-@pytest.mark.simulated
 @pytest.mark.search("seed", range(16))
 def test_a_story_that_ends_unhealthy(seed):
     """No client can audit such a cluster, so the truth is in the brokers and their files."""

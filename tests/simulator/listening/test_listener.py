@@ -216,7 +216,7 @@ def test_a_program_is_told_how_to_open_sqlite(sim):
     database.close()
 
 
-@pytest.mark.soak
+@pytest.mark.release
 @pytest.mark.slow
 def test_calls_and_views_are_safe_under_load():
     viz = pytest.importorskip("minikafka.viz")

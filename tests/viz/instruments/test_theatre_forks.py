@@ -156,7 +156,7 @@ def program(sim: mk.Simulator) -> list[Any]:
     return seen
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_a_simulation_forks_as_if_its_program_ran_again(monkeypatch: Any) -> None:
     monkeypatch.setattr(forks, "CHECKPOINT_EVENTS", 400)
     sim = mk.Simulator(7)

@@ -264,7 +264,7 @@ def test_each_long_wait_has_a_true_cause_in_the_overview(seed):
     judge(seed)
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_few_waits_are_unexplained_in_200_runs():
     long_waits, unexplained = map(sum, zip(*map(judge, range(200)), strict=True))
     assert long_waits > 1_000

@@ -105,7 +105,7 @@ def test_legend_and_call_outs_fold(browser: Any, tmp_path: Path) -> None:
     opened.close()
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_still_pictures_and_charts_follow_the_theme(browser: Any) -> None:
     from plotly.graph_objects import Bar, Figure
     from plotly.offline import get_plotlyjs

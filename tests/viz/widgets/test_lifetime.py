@@ -112,7 +112,7 @@ def test_without_quickjs_only_the_still_picture_is_missing(
     assert "quickjs-ng" in data["text/plain"] and "quickjs-ng" in data["text/html"]
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_chapter_02_needs_no_quickjs_for_its_searches(monkeypatch: pytest.MonkeyPatch) -> None:
     variables: dict[str, Any] = {}
     with monkeypatch.context() as without:

@@ -46,7 +46,7 @@ def python(tmp_path):
     return run
 
 
-@pytest.mark.soak
+@pytest.mark.release
 @pytest.mark.slow
 def test_the_answers_pass_the_tests_of_the_tiny_kafka(python):
     """The answers call no rules, and need not have the style of `tiny/`."""
@@ -54,8 +54,7 @@ def test_the_answers_pass_the_tests_of_the_tiny_kafka(python):
     assert " passed" in python("-m", "pytest", "-q", "tests/tiny", *chosen)
 
 
-@pytest.mark.soak
-@pytest.mark.simulated
+@pytest.mark.release
 @pytest.mark.parametrize("story", ["group", "own_clients", "roaming_reader", "damaged_disks"])
 def test_faults_do_the_answers_no_harm(python, story):
     assert "Tried 100 seeds" in python("-c", SEARCH.format(story))

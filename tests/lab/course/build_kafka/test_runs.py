@@ -88,7 +88,7 @@ def test_a_real_client_survives_the_learners_leader(capfd):
     assert "Producer.send" not in printed and not errors
 
 
-@pytest.mark.soak
+@pytest.mark.release
 @pytest.mark.parametrize("repetition", range(10))
 def test_it_also_survives_beside_a_busy_process(repetition):
     with real_process(exec, "while True: pass"):

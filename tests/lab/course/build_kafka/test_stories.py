@@ -214,8 +214,7 @@ def test_an_endless_loop_gets_a_verdict(name, loop):
     assert f"Your function is at `{loop}`" in verdict_of(name, f"{head}    {loop}").why
 
 
-@pytest.mark.soak
-@pytest.mark.simulated
+@pytest.mark.release
 def test_the_stories_catch_nine_of_ten_mutants():
     """Many of the others do not change what happens. Run it with `-s` to see them."""
     count, missed = 0, []

@@ -11,10 +11,9 @@ import subprocess
 import sys
 from contextlib import closing, suppress
 from functools import partial
-from itertools import pairwise
+from itertools import batched, pairwise
 
 import pytest
-from searches import batches
 
 import minikafka as mk
 from minikafka.lab import check, search
@@ -60,18 +59,17 @@ def test_a_readers_changes_to_the_service_stay_until_a_reset(copied):
     assert (copied / "order_service-mine.py").read_text() == "mine" and "-mine.py" in message
 
 
-@pytest.mark.soak
+@pytest.mark.release
 @pytest.mark.search("seeds", [range(100)], weight=3)
 def test_a_long_search_finds_no_harm_in_the_copied_story(copied, seeds, monkeypatch):
     monkeypatch.syspath_prepend(copied)
     shop = importlib.import_module("test_order_service").shop
-    for batch in batches(seeds, 4):
+    for batch in batched(seeds, 4, strict=False):
         found = search(shop, seeds=batch, workers=1)
         assert not found, found
 
 
-@pytest.mark.soak
-@pytest.mark.simulated
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("right", "wrong", "verdict"),
     [

@@ -229,7 +229,7 @@ def test_a_rule_that_cannot_be_carried_out_is_explained(exercise, rule, words):
     assert not verdict.is_accepted and words in verdict.why and RULES[exercise].name in verdict.why
 
 
-@pytest.mark.soak
+@pytest.mark.release
 @pytest.mark.slow
 def test_a_rule_that_makes_the_cluster_spin_is_told_so():
     assert "makes the cluster spin" in check("09.1", rule=lambda *_: 0.001).why

@@ -10,12 +10,12 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
+from itertools import batched
 from pathlib import Path
 
 import pytest
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer
 from aiokafka.errors import KafkaError
-from searches import batches
 
 import minikafka as mk
 from minikafka.lab import count_work, search, sweep, verify
@@ -26,7 +26,6 @@ from tests.simulator.programs.aio.services import SERVICES, billing, with_aiokaf
 
 pytestmark = [
     pytest.mark.slow,
-    pytest.mark.simulated,
     pytest.mark.filterwarnings("ignore::ResourceWarning"),
 ]
 ROOT = Path(__file__).parents[4]
@@ -60,7 +59,7 @@ def test_twenty_seeds_find_the_window(library, version):
 @pytest.mark.search("seeds", [range(2), *(range(at, at + 100) for at in range(0, 500, 100))])
 def test_a_right_service_comes_to_no_harm(library, version, seeds):
     settings = {"library": library, "version": version}
-    for batch in batches(seeds, 10):
+    for batch in batched(seeds, 10, strict=False):
         found = search(billing, settings, seeds=batch, workers=1, network="one region")
         assert not found and not found.doubt, found
         assert CHECKED in found.tried or len(batch) == 1  # every other seed kills at a step
@@ -163,7 +162,7 @@ def test_a_sweep_agrees_with_the_programs_own_clock(timestamp_ms):
     assert row["p99_ms"] == pytest.approx(row["slowest_ms"], abs=0.01)
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_the_theatre_plays_a_kill_at_a_step():
     act = Act.parse("3.329 s: kill program billing at step 2")
     assert Act.parse(str(act)) == Act.parse(act.spelled) == act and str(act) == "3329k2@billing"
@@ -215,7 +214,7 @@ def short(sim, program):
     sim.run(300)
 
 
-@pytest.mark.soak
+@pytest.mark.release
 @pytest.mark.parametrize("program", [read_with_our_client, mk.asyncio_program(read_with_aiokafka)])
 def test_a_search_keeps_no_killed_program(program, monkeypatch):
     monkeypatch.setattr("minikafka.lab.experiments.search.search.doubt", lambda trial: "")

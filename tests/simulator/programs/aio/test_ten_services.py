@@ -5,10 +5,10 @@ All have the clients' default settings. `db` stands for a database that takes 5 
 
 import asyncio
 from functools import partial
+from itertools import batched
 
 import pytest
 from aiokafka import AIOKafkaConsumer
-from searches import batches
 
 import minikafka as mk
 from minikafka.lab import count_work, search
@@ -159,7 +159,6 @@ def shop(sim, service, brokers, flush_after=1):
     count_work(sim, orders, db)
 
 
-@pytest.mark.simulated
 @pytest.mark.sample(where=lambda service, brokers: (service, brokers) == (commits_automatically, 1))
 @pytest.mark.parametrize("brokers", [1, 3])
 @pytest.mark.parametrize("service", WRONG)
@@ -171,7 +170,7 @@ def test_twenty_seeds_find_the_harm(service, brokers):
     assert "The program billing was killed" in found.harm.details
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_metadata_that_is_stale_twice_only_delays_the_work():
     """The preferred leader returns just after aiokafka has refreshed its metadata."""
     settings = {"service": commits_each_batch, "brokers": 3, "flush_after": 1_000}
@@ -179,12 +178,11 @@ def test_metadata_that_is_stale_twice_only_delays_the_work():
     assert not found and "metadata_max_age_ms" in repr(found)
 
 
-@pytest.mark.soak
-@pytest.mark.simulated
+@pytest.mark.release
 @pytest.mark.parametrize("brokers", [1, 3])
 @pytest.mark.parametrize("service", RIGHT)
 @pytest.mark.search("seeds", [range(200)])
 def test_a_right_service_is_cleared(service, brokers, seeds):
-    for batch in batches(seeds, 10):
+    for batch in batched(seeds, 10, strict=False):
         found = search(shop, {"service": service, "brokers": brokers}, seeds=batch, workers=1)
         assert not found, found

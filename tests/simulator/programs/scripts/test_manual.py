@@ -60,7 +60,7 @@ def test_the_first_test_prints_what_the_page_shows(output_of):
     assert shown in re.sub(r"(?m)^E {7}", "", output), output
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_the_two_gaps_show_a_loss_and_clear_the_mended_script(output_of, tmp_path):
     output = output_of("test_more.py")
     assert "2 failed" in output and "never done" in output and "[b'7'] == []" in output, output
@@ -81,7 +81,7 @@ def test_the_readme_quotes_the_result_of_the_first_test():
     assert shown in PAGE
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_the_fastapi_app_repeats_an_order(output_of):
     pytest.importorskip("fastapi")
     output = output_of("test_app.py")

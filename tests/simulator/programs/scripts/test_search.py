@@ -3,11 +3,11 @@
 import sqlite3
 import tempfile
 from contextlib import closing
+from itertools import batched
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from searches import batches
 
 import minikafka as mk
 from minikafka.lab import count_work, feed, search, verify
@@ -39,7 +39,7 @@ def test_twenty_seeds_find_the_harm_and_a_new_process_repeats_it(tmp_path, name,
         verify(billing, settings, seed=found.seed, acts=found.acts)
 
 
-@pytest.mark.soak
+@pytest.mark.release
 @pytest.mark.parametrize("brokers", [1, 3])
 def test_a_few_seeds_clear_the_idempotent_script(tmp_path, brokers):
     settings = {"path": written(tmp_path, "idempotent"), "brokers": brokers}
@@ -47,7 +47,7 @@ def test_a_few_seeds_clear_the_idempotent_script(tmp_path, brokers):
     assert not found and not found.doubt, found
 
 
-@pytest.mark.soak
+@pytest.mark.release
 @pytest.mark.parametrize("name", ["flush", "plain_auto"])
 def test_kills_after_a_commit_clear_a_script_that_finishes_its_work_first(tmp_path, name):
     found = search(billing, {"path": written(tmp_path, name)}, seeds=[2, 14], workers=1)
@@ -55,14 +55,14 @@ def test_kills_after_a_commit_clear_a_script_that_finishes_its_work_first(tmp_pa
     assert "not found" not in found.tried and "not be found" not in found.tried
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_a_kill_strikes_after_an_automatic_commit_on_a_fast_network(tmp_path):
     settings = {"path": written(tmp_path, "no_flush_auto")}
     found = search(billing, settings, seeds=[2, 6], workers=1, network="one rack")
     assert found and found.harm.kind == "lost work", found
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_a_commit_interval_that_outlasts_the_records_is_named(tmp_path):
     path = Path(written(tmp_path, "batch_auto"))
     path.write_text(path.read_text().replace("=True", "=True, auto_commit_interval_ms=60_000"))
@@ -82,7 +82,7 @@ def test_a_finding_names_the_failure_that_has_restarted_the_script(tmp_path):
     assert found.harm.kind == "repeated work" and "s with CommitFailedError(" in repr(found), found
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_a_kill_strikes_between_two_transactions(tmp_path):
     path = written(tmp_path, "two_transactions")
 
@@ -100,13 +100,12 @@ def test_a_kill_strikes_between_two_transactions(tmp_path):
     assert found and found.harm.kind == "lost work" and "`db.commit()`" in repr(found), found
 
 
-@pytest.mark.soak
-@pytest.mark.simulated
+@pytest.mark.release
 @pytest.mark.search("seeds", [range(300)])
 @pytest.mark.parametrize("brokers", [1, 3])
 def test_many_seeds_clear_the_idempotent_script(tmp_path, brokers, seeds):
     settings = {"path": written(tmp_path, "idempotent"), "brokers": brokers}
-    for batch in batches(seeds, 30):
+    for batch in batched(seeds, 30, strict=False):
         found = search(billing, settings, seeds=batch, workers=1)
         assert not found and not found.doubt, found
 
@@ -115,7 +114,7 @@ def fed(sim, program):
     feed(sim, program, "orders", [b"tea"], done=[])
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_a_script_among_the_settings_is_refused_by_the_written_test(tmp_path):
     (path := tmp_path / "idle.py").write_text("import time; time.sleep(9999)")
     found = search(fed, {"program": mk.script(path)}, seeds=1, workers=1)
@@ -182,7 +181,7 @@ for number in range(20):
 """
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_a_producer_without_flush_needs_a_count_and_the_result_says_so(tmp_path):
     (path := tmp_path / "producer.py").write_text(NO_FLUSH)
 

@@ -54,7 +54,7 @@ def install(tmp_path, monkeypatch):
         del sys.modules[name]
 
 
-@pytest.mark.soak
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("name", "words"),
     [
@@ -138,7 +138,7 @@ def test_a_start_at_the_latest_offset_is_named(shop, group, why):
     assert harm.kind == "lost work" and why in harm.details and '"latest"' in harm.details, harm
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_latest_is_not_named_if_the_group_has_a_commit(shop):
     text = HEAD.replace("earliest", "latest") + SCRIPTS["commit_first"]
     found = search(billing, shop(text), seeds=[2], workers=1)
@@ -302,7 +302,7 @@ def test_the_django_of_an_earlier_run_is_freed(shop):
     assert not kept
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_another_library_with_state_is_named_in_each_test(shop, install):
     install("acme.py", "names = {'bills'}\ndef register(name): names.remove(name)")
     text = "import acme, click\nacme.register('bills')" + RIGHT
@@ -364,7 +364,7 @@ def test_a_stand_in_that_raises_with_three_partitions_is_a_finding(shop, field):
     assert found.harm.kind == "failed" and found.acts == WIDE, found
 
 
-@pytest.mark.soak
+@pytest.mark.release
 def test_copying_the_partition_to_a_topic_that_has_only_one_is_a_finding(shop):
     send = "producer.send('copies', b'', partition=record.partition)"
     text = with_line(send).replace("seen = set()", "producer = KafkaProducer()")
@@ -496,7 +496,7 @@ while True:
     assert not judge(story, shop(text))
 
 
-@pytest.mark.soak
+@pytest.mark.release
 @pytest.mark.parametrize("asserts", [False, True])
 def test_a_stand_in_that_needs_unique_offsets_gets_advice_that_helps(shop, asserts):
     [path] = shop(RIGHT.replace("record.value", "record"))["command"]
