@@ -1,11 +1,12 @@
 # make lab         install what the course needs, and open its contents page in JupyterLab
 # make test        linters, types, the fast tests, one real client, four notebooks (also: make check)
-# make test-all    that, and the slow tests: real clients, browsers and Apache Kafka where they are
-#                  present, and every notebook; of a large matrix, only a sample.
+# make test-all    that, and the slow tests of CI: real clients, browsers and Apache Kafka where they
+#                  are present, and every notebook; of a large matrix, only a sample.
 #                  `make test-slow` runs its two slow lanes side by side, and
 #                  `make test-deterministic` and `make test-real-time` run one of them
-# make soak        an hour of the rest, and of the long runs: new fault seeds, kill rounds, many
-#                  partitions; ARGS=--full runs all of it (tools/soak.py)
+# make test-release  every test that CI leaves out, with fixed seeds; PART=engine runs one of the
+#                  parts in tools/parts.py
+# make hunt        the seeded searches with new seeds: make hunt MINUTES=30 (tools/searches.py)
 # make setup       the virtual environment in .venv (Python 3.14 or newer, no root), with the
 #                  versions of requirements.lock; NEWEST=1 takes the newest of everything
 # make format      format the widgets' JavaScript (needs npm)
@@ -38,11 +39,13 @@ BIN := $(VENV)/bin
 VERSIONS := $(if $(NEWEST),newest)
 MODULE := PYTHONPATH=tools $(BIN)/python -m
 SEED ?= 7
+MINUTES ?= 30
 
 # uv compiles no bytecode, so Python must be allowed to store it at the first import.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: setup ready lock lab check test test-deterministic test-real-time test-slow test-all soak \
+.PHONY: setup ready lock lab check test test-deterministic test-real-time test-slow test-all \
+	test-release hunt \
 	newest test-lowest notebooks site figures fidelity size configs format bench chaos fuzz sim apache-kafka test-wine
 
 setup:
@@ -89,10 +92,11 @@ lab:
 PYTEST := $(BIN)/pytest --nbval --dist loadfile --no-loadscope-reorder
 
 # conftest.py says which test is in which lane.
-QUICK := $(PYTEST) -n auto --maxprocesses 8 -m 'not slow and not release'
-DETERMINISTIC := $(PYTEST) -n logical -m 'slow and not real_time and not release'
+QUICK := $(PYTEST) -n auto --maxprocesses 8 -m 'not slow'
+SUITE := not release
+DETERMINISTIC := $(PYTEST) -n logical -m 'slow and not real_time and $(SUITE)'
 # These tests mostly wait. With more workers than this on two cores, a server can miss its timeouts.
-REAL_TIME := $(PYTEST) -n 3 -m 'real_time and not release'
+REAL_TIME := $(PYTEST) -n 3 -m 'real_time and $(SUITE)'
 
 test: ready
 	$(QUICK) -q $(ARGS)
@@ -106,13 +110,14 @@ test-real-time: ready
 	$(REAL_TIME) -q $(ARGS)
 
 # The deterministic lane has a lower priority, so it computes while the other one waits.
+# pytest exits with 5 if a lane has no test, which is an error only if that holds for both.
 test-slow: ready
-	@mkdir -p build; trap 'kill $$!; exit 130' INT TERM; \
-	nice $(DETERMINISTIC) -q $(ARGS) >build/deterministic.log 2>&1 & \
-	$(REAL_TIME) -q $(ARGS); real_time=$$?; \
-	wait $$!; deterministic=$$?; \
-	cat build/deterministic.log; \
-	[[ $$real_time$$deterministic == 00 ]]
+	@log=$$(mktemp); trap 'rm $$log' EXIT; trap 'kill $$!; exit 130' INT TERM; \
+	nice $(DETERMINISTIC) -q $(ARGS) >$$log 2>&1 & \
+	$(REAL_TIME) -q $(ARGS); codes=$$?; \
+	wait $$!; codes+=$$?; \
+	cat $$log; \
+	[[ $$codes == [05][05] && $$codes != 55 ]]
 
 # Each lane runs even if another has failed. pytest exits with 5 if ARGS selects none of a lane's
 # tests, which is an error only if that holds for all three.
@@ -123,8 +128,21 @@ test-all: ready
 	$(REAL_TIME) $(TESTS) $(ARGS); codes+=$$?; \
 	[[ $$codes == [05][05][05] && $$codes != 555 ]]
 
-soak: ready
-	@$(BIN)/python tools/soak.py $(ARGS)
+# Each part runs even if another has failed. A skipped test fails.
+test-release: export MINIKAFKA_NO_SKIP := 1
+test-release: export ARGS := $(ARGS)
+test-release: ready
+	@trap 'exit 130' INT; summary=; \
+	for part in $(or $(PART),$$($(MODULE) parts)); do \
+		SECONDS=0; result=passed; \
+		$(MAKE) --no-print-directory test-slow SUITE=release ARGS="--part $$part $$ARGS" || result=FAILED; \
+		summary+="$$part: $$result in $$((SECONDS / 60)) min $$((SECONDS % 60)) s"$$'\n'; \
+	done; \
+	printf '\n%s' "$$summary"; \
+	[[ $$summary != *FAILED* ]]
+
+hunt: ready
+	$(BIN)/pytest -v --hunt $(MINUTES) $(ARGS)
 
 format:
 	npm ci --prefix tools/javascript --ignore-scripts --no-audit --no-fund

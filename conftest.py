@@ -5,7 +5,8 @@
     real-time      the slow tests with sockets, servers, browsers or other real timeouts
 
 In CI, the deterministic lane runs beside the real-time one, at a lower priority so that it does not
-starve the tests that have timeouts.
+starve the tests that have timeouts. The release suite runs its own slow tests in the same way:
+those in tests/release, and those that are marked `release` (tools/parts.py).
 
 A test is slow if it takes longer than CONTRIBUTING.md allows, or needs a program that pip does not
 install. Give such a test `@pytest.mark.slow`, or else `@pytest.mark.real_time`, which implies it,
@@ -21,15 +22,17 @@ from pathlib import Path
 
 import pytest
 from kernels import NbvalManager
+from parts import PARTS, part_of
 
 os.environ["MINIKAFKA_PROGRESS"] = ""  # a reader's own progress is left alone
 # Plotly 5 would add its whole script to a chart, which the stored notebooks lack.
 os.environ["PLOTLY_RENDERER"] = "plotly_mimetype"
 
-QUICK = "not slow and not release"
-DETERMINISTIC = "slow and not real_time and not release"
-"""The `-m` of the first two lanes in the Makefile."""
+QUICK = "not slow"
+DETERMINISTIC = "slow and not real_time"
+"""How the `-m` of the first two lanes begins in the Makefile."""
 
+RELEASE_FILES = ("tests/release/test_*.py", "tests/bench/test_*.py")
 REAL_TIME_FILES = (
     *(f"tests/{name}/*" for name in ("bench", "browser", "cli", "interop", "platforms")),
     "tests/*_against_*.py",  # comparisons with Apache Kafka
@@ -73,19 +76,34 @@ def pytest_collectstart(collector: pytest.Collector) -> None:
         collector.skip_compare += ("application/vnd.plotly.v1+json",)
 
 
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--part", choices=PARTS, help="only the files of this part (tools/parts.py)")
+
+
+@pytest.hookimpl(trylast=True)  # after tests/conftest.py has marked what is outside a sample
 def pytest_itemcollected(item: pytest.Item) -> None:
     file = item.nodeid.partition("::")[0]
+    if is_among(RELEASE_FILES, file):
+        item.add_marker("release")
+    if item.get_closest_marker("release") or is_among(SLOW_FILES, file):
+        item.add_marker("slow")
     if runs_in_real_time(item, file):
         item.add_marker("real_time")
-    if item.get_closest_marker("real_time") or is_among(SLOW_FILES, file):
+    if item.get_closest_marker("real_time"):
         item.add_marker("slow")
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """`make test` does not even import the slow files, because each worker would have to."""
-    if config.getoption("markexpr") != QUICK:
+    """Do not even import a file that has none of the chosen tests, because each worker would."""
+    if collection_path.is_dir() or not collection_path.is_relative_to(config.rootpath):
         return None
-    return is_among(SLOW_FILES, collection_path.relative_to(config.rootpath).as_posix()) or None
+    file = collection_path.relative_to(config.rootpath).as_posix()
+    marks, part = config.getoption("markexpr"), config.getoption("part")
+    if part is not None:
+        return part_of(file) != part or None
+    if marks == QUICK:
+        return is_among((*SLOW_FILES, *RELEASE_FILES), file) or None
+    return (marks.endswith("not release") and is_among(RELEASE_FILES, file)) or None
 
 
 @pytest.hookimpl(wrapper=True)
@@ -110,7 +128,7 @@ def ports_used(pytestconfig: pytest.Config) -> list[object]:
         if event in ("socket.bind", "socket.connect") and isinstance(arguments[1], tuple):
             addresses.append(arguments[1])
 
-    if pytestconfig.getoption("markexpr") == DETERMINISTIC:
+    if pytestconfig.getoption("markexpr").startswith(DETERMINISTIC):
         sys.addaudithook(note)
     return addresses
 

@@ -1,6 +1,6 @@
 """Shared server fixtures, samples and the skip policy.
 
-Of a large matrix, `make test-all` runs a sample, and `make soak` the rest. `pytest` runs both.
+Of a large matrix, CI runs a sample, and the release suite the rest. `pytest` runs both.
 
     @pytest.mark.sample(where=lambda seed: seed < 10)
     @pytest.mark.parametrize("seed", range(200))
@@ -32,9 +32,11 @@ from hypothesis import HealthCheck, settings
 from bench.chromium import chromium, executable
 from bench.servers import ApacheKafka, Server, Unavailable, keep_classes
 
-# How long an example takes depends on what else the machine does.
-settings.register_profile("busy", deadline=None, suppress_health_check=[HealthCheck.too_slow])
-settings.load_profile("busy")
+# Every run tries the same examples. How long one takes depends on what else the machine does.
+settings.register_profile(
+    "seeded", derandomize=True, deadline=None, suppress_health_check=[HealthCheck.too_slow]
+)
+settings.load_profile("seeded")
 
 pytest_plugins = ["pytester"]
 
@@ -97,7 +99,7 @@ cases_collected: Counter[str] = Counter()
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
-    """Mark the cases outside a sample for `make soak`. A sample names the parameters it needs."""
+    """The cases outside a sample go to the release suite. A sample names the parameters it uses."""
     if item.get_closest_marker("release"):
         return
     given = item.callspec.params if hasattr(item, "callspec") else {}
@@ -113,12 +115,17 @@ def pytest_itemcollected(item: pytest.Item) -> None:
 
 @pytest.hookimpl(optionalhook=True)
 def pytest_xdist_make_scheduler(config: pytest.Config, log: object) -> object:
-    """With `--dist loadfile`, a folder whose servers are slow to start stays with one worker."""
+    """With `--dist loadfile`, a folder whose servers are slow to start stays with one worker.
+
+    The long tests of tests/release are shared out one by one.
+    """
     from xdist.scheduler import LoadFileScheduling
 
     class ByFolder(LoadFileScheduling):
         def _split_scope(self, nodeid: str) -> str:
             file = super()._split_scope(nodeid)
+            if file.startswith("tests/release/"):
+                return nodeid
             return next((each for each in SLOW_TO_START if file.startswith(each)), file)
 
     return ByFolder(config, log) if config.getoption("dist") == "loadfile" else None

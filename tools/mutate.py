@@ -245,7 +245,7 @@ def main() -> int:
         parser.error("there is nothing to change")
     sys.path.insert(0, os.getcwd())  # this checkout, even if another one is installed
     trial = Trial(wanted, options.seconds)
-    if code := pytest.main([*options.tests, "-qq", "-m", "not slow and not release"], [trial]):
+    if code := pytest.main([*options.tests, "-qq", "-m", "not slow"], [trial]):
         return code
     print(*trial.survivors, f"{len(trial.survivors)} of {len(wanted)} changes survived", sep="\n")
     return bool(trial.survivors)

@@ -19,7 +19,6 @@ from minikafka.record.compression import Compression
 COUNT = 3_000
 
 
-@pytest.mark.sample(where=lambda codec: codec == "lz4")
 @pytest.mark.parametrize("codec", ["none", "lz4"])
 @pytest.mark.parametrize("library", LIBRARIES)
 def test_every_library_does_what_it_is_told(library: str, codec: str) -> None:
@@ -129,7 +128,6 @@ def test_the_report_is_a_table() -> None:
 
 
 # --- the whole -----------------------------------------------------------------------
-@pytest.mark.release
 def test_a_small_run_fills_every_row() -> None:
     pytest.importorskip("lz4")
     plan = Plan(1, (100,), ("lz4",), beside_apache=False, most_records=300)

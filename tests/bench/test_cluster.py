@@ -11,7 +11,6 @@ from bench import cluster
 from bench.cluster import MEASURES, Plan, report, run
 
 
-@pytest.mark.release
 def test_a_small_run_fills_every_row() -> None:
     plan = Plan(rounds=1, size_bytes=11_000_000, beside_apache=False, warm_up_s=0.1, round_s=0.2)
     steps: list[None] = []

@@ -108,7 +108,6 @@ def test_a_wrong_call_of_a_benchmark_is_told_in_a_line(
     assert words in capsys.readouterr().err
 
 
-@pytest.mark.sample(where=lambda name: name == "broker")
 @pytest.mark.parametrize("name", ["broker", "trade", "tuning"])
 def test_without_java_a_benchmark_says_how_it_can_be_had(
     name: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]

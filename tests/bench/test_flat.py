@@ -20,7 +20,6 @@ PID = os.getpid()
 """Of the broker too, where it is a thread of the test."""
 
 
-@pytest.mark.release
 def test_a_small_run_fills_every_cell() -> None:
     plan = Plan(
         rounds=1,

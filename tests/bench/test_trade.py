@@ -29,7 +29,6 @@ def probes() -> calibrate.Costs:
     return {"sleep": MACHINES.late_us} | played
 
 
-@pytest.mark.release
 def test_the_fit_finds_machines_again_that_it_has_only_seen_through_the_probes() -> None:
     machines, fitted = calibrate.fit(measured := probes())
     assert machines.send_us == pytest.approx(3.5, rel=0.03)
@@ -75,7 +74,6 @@ def test_a_program_is_played_at_a_real_broker_to_the_last_record() -> None:
     assert fast.p50_ms is None and paced.p50_ms and paced.p99_ms and paced.p50_ms <= paced.p99_ms
 
 
-@pytest.mark.release
 def test_what_the_model_plays_itself_it_predicts_without_error(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

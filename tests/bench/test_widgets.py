@@ -13,8 +13,6 @@ pytest.importorskip("playwright", reason="needs playwright")
 
 from bench.chromium import executable
 
-pytestmark = pytest.mark.release
-
 
 def in_a_thread(rows: Iterator[Any]) -> list[Any]:
     """A benchmark starts its own browser, and this thread may already have the folder's."""

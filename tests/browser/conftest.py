@@ -52,15 +52,15 @@ def lab(lab_folder: Path, progress_file: Path) -> Iterator[str]:
 
 @pytest.fixture(scope="session")
 def folder(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The website, built once with the `BUILT_PAGES` of the selected files, or whole for a soak."""
+    """The website, with the `BUILT_PAGES` of the selected files, or whole for the release suite."""
     from .test_site import build
 
     tests = [test for test in request.session.items if isinstance(test, pytest.Function)]
     visits = [test for test in tests if hasattr(test.module, "BUILT_PAGES")]
     pages = {page for test in visits for page in test.module.BUILT_PAGES}
-    is_soak = any(test.get_closest_marker("release") for test in visits)
+    is_whole = any(test.get_closest_marker("release") for test in visits)
     folder = tmp_path_factory.mktemp("site") / "minikafka"
-    build(folder, None if is_soak else pages)
+    build(folder, None if is_whole else pages)
     return folder
 
 

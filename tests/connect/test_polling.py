@@ -238,5 +238,5 @@ def test_the_other_differences_are_logged_when_they_apply(mode, postgres, read, 
 
 
 def test_a_sample_of_the_search(server):
-    """tests/release/test_polling_seeds.py has 500 seeds."""
+    """tests/release/test_polling_seeds.py has more seeds."""
     print(search(range(4), server))

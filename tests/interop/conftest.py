@@ -29,7 +29,7 @@ QUICK_RETURN = {
 }
 
 ours_first = pytest.mark.sample(where=lambda server_class=Minikafka: server_class is Minikafka)
-"""For tests in which Apache Kafka only validates the test. The other servers run in `make soak`."""
+"""For tests in which Apache Kafka only validates the test. The release suite has the others."""
 
 IDS = {Minikafka: "minikafka", ApacheKafka: "apache", Listening: "listening"}
 

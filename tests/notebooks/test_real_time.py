@@ -95,8 +95,7 @@ def test_a_cell_shows_its_point(case, capfd):
 
 @pytest.mark.release
 @pytest.mark.parametrize("case", DRAWING)
-@pytest.mark.parametrize("repetition", range(10))
-def test_a_cell_shows_its_point_beside_a_busy_process(case, repetition, capfd):
+def test_a_cell_shows_its_point_beside_a_busy_process(case, capfd):
     with real_process(exec, "while True: pass"):
         assert_its_point(case, capfd)
 

@@ -8,8 +8,9 @@ from kernels import NbclientManager
 from nbclient import NotebookClient
 
 FOLDER = Path(__file__).parents[2] / "notebooks"
-NOTEBOOKS = sorted([*FOLDER.glob("*.ipynb"), *FOLDER.glob("from_scratch/*.ipynb")])
-SAMPLE = "04_the_producer", "1_segments", "workshop", "playground"
+STORED = sorted([*FOLDER.glob("*.ipynb"), *FOLDER.glob("from_scratch/*.ipynb")])
+NOTEBOOKS = [path for path in STORED if "." not in path.stem]  # a translation has the same code
+SAMPLE = "1_segments", "workshop"
 NOT_COMPARED = {"image/png", "application/vnd.jupyter.widget-view+json"}
 
 MUST_DIFFER = {

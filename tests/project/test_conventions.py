@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from parts import PARTS
 
 ROOT = Path(__file__).parents[2]
 PACKAGE = ROOT / "minikafka"
@@ -199,7 +200,10 @@ def test_the_lists_of_slow_files_name_files_that_exist() -> None:
     lists = runpy.run_path(str(ROOT / "conftest.py"))
     files = [path for folder in ("tests", "notebooks") for path in (ROOT / folder).rglob("*")]
     names = [path.relative_to(ROOT).as_posix() for path in files]
-    for pattern in (*lists["SLOW_FILES"], *lists["REAL_TIME_IF_SLOW"], *lists["QUICK_NOTEBOOKS"]):
+    patterns = [f"tests/{each}" for part in PARTS.values() for each in part.split()]
+    for name in "SLOW_FILES", "RELEASE_FILES", "REAL_TIME_IF_SLOW", "QUICK_NOTEBOOKS":
+        patterns += lists[name]
+    for pattern in patterns:
         assert fnmatch.filter(names, pattern), pattern
 
 
@@ -209,9 +213,11 @@ def test_each_test_runs_in_one_lane_and_the_deterministic_one_refuses_sockets(
 ) -> None:
     """Uses the selections of the Makefile on a small project."""
     lanes = re.findall(r"-m '(.*?)'", (ROOT / "Makefile").read_text("utf-8"))
+    in_ci = [lane.replace("$(SUITE)", "not release") for lane in lanes]
+    for_release = [lane.replace("$(SUITE)", "release") for lane in lanes[1:]]
     pytester.makeconftest((ROOT / "conftest.py").read_text(encoding="utf-8"))
-    pytester.makeini("[pytest]\nmarkers = slow\n soak\n real_time")
-    pytester.makepyfile(kernels=(ROOT / "tools/kernels.py").read_text(encoding="utf-8"))
+    pytester.makeini("[pytest]\nmarkers = slow\n release\n real_time")
+    monkeypatch.setenv("PYTHONPATH", str(ROOT / "tools"))
     tests = """
         import pytest, socket
         def test_plain(): pass
@@ -223,19 +229,24 @@ def test_each_test_runs_in_one_lane_and_the_deterministic_one_refuses_sockets(
         @pytest.mark.real_time
         def test_server(): pass
         @pytest.mark.release
-        def test_soak(): pass
+        def test_long(): pass
     """
     files = {"tests/rules/test_a": tests, "tests/interop/test_b": "def test_client(): pass"}
+    files["tests/release/test_new"] = "def test_longer(): pass"
+    files["tests/bench/test_c"] = "def test_benchmark(): pass"
     pytester.makepyfile(**files)
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
 
-    def selected(marks: str) -> set[str]:
-        output = pytester.runpytest_subprocess("--collect-only", "-q", "-m", marks).stdout.str()
+    def selected(*options: str) -> set[str]:
+        output = pytester.runpytest_subprocess("--collect-only", "-q", *options).stdout.str()
         return set(re.findall(r"::test_(\w+)", output))
 
     expected = [{"plain"}, {"unmarked_server", "slow"}, {"page", "server", "client"}]
-    assert [selected(lane) for lane in lanes] == expected
-    result = pytester.runpytest_subprocess("-m", lanes[1])
+    assert [selected("-m", lane) for lane in in_ci] == expected
+    assert [selected("-m", lane) for lane in for_release] == [{"long", "longer"}, {"benchmark"}]
+    assert selected("-m", "release", "--part", "engine") == {"long"}
+    assert selected("-m", "release", "--part", [*PARTS][-1]) == {"longer", "benchmark"}
+    result = pytester.runpytest_subprocess("-m", in_ci[1])
     result.assert_outcomes(passed=2, errors=1)
     result.stdout.fnmatch_lines(["*teardown of test_unmarked_server*", "*mark it `real_time`"])
 

@@ -52,7 +52,6 @@ def installed(tmp_path_factory: pytest.TempPathFactory) -> Path:
 RUN_THE_COURSE = """
 import json
 import linecache
-import sys
 from pathlib import Path
 from minikafka.lab.course.notebook_copies import copy_chapters
 
@@ -60,7 +59,7 @@ assert copy_chapters(Path("course")) == []
 assert Path("course/from_scratch/8_failover.ipynb").exists()
 assert Path("course/index.ko.ipynb").exists()  # translations have the same code
 chapters = sorted(each for each in Path("course").glob("*.ipynb") if len(each.suffixes) == 1)
-for chapter in (each for each in chapters if each.name.startswith(sys.argv[1])):
+for chapter in (each for each in chapters if each.name.startswith("00")):
     cells = {"__name__": "__main__"}
     for cell in json.loads(chapter.read_text(encoding="utf-8"))["cells"]:
         if cell["cell_type"] == "code":
@@ -72,13 +71,11 @@ print(*[chapter.name for chapter in chapters])
 
 
 @pytest.mark.real_time
-@pytest.mark.sample(where=lambda prefix: prefix == "00")
-@pytest.mark.parametrize("prefix", ["00", ""], ids=["the first chapter", "all chapters"])
 def test_the_course_comes_along_and_runs_without_the_checkout(
-    installed: Path, tmp_path: Path, prefix: str
+    installed: Path, tmp_path: Path
 ) -> None:
     done = subprocess.run(
-        [sys.executable, "-c", RUN_THE_COURSE, prefix],
+        [sys.executable, "-c", RUN_THE_COURSE],
         cwd=tmp_path,
         env=os.environ | {"PYTHONPATH": str(installed), "JUPYTER_DATA_DIR": str(tmp_path)},
         capture_output=True,

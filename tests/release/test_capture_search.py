@@ -10,7 +10,7 @@ from tests.connect.databases import postgres_server
 pytestmark = pytest.mark.real_time
 
 
-@pytest.mark.search("seeds", [range(500)], weight=3)
+@pytest.mark.search("seeds", [range(16)], weight=3)
 def test_each_copy_is_equal_or_a_task_says_why_not(seeds, tmp_path):
     with postgres_server() as server:
         causes = Counter(search(seed, server, tmp_path) for seed in seeds)

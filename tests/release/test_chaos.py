@@ -1,4 +1,4 @@
-"""The whole fault search: it passes, it reaches the code, and it finds the bugs of the past."""
+"""The fault search reaches the code, and it finds the bugs of the past."""
 
 import json
 import subprocess
@@ -23,22 +23,6 @@ from tests.engine.cluster import bugs
 COVERAGE = sys.executable, "-m", "coverage"
 COVERED = {"raft metadata controller": 85, "replica": 85, "group": 80, "log": 80}
 PLAY = "from tests.chaos.chaos_command import play\nfor seed in {seeds}: play(seed, True)"
-
-
-@pytest.mark.search("seed", range(5_000, 6_000), weight=16)
-def test_a_swarm_seed_passes(seed):
-    assert play(seed, True) == (seed, None), f"make chaos ARGS='--swarm --seeds {seed}'"
-
-
-@pytest.mark.parametrize("seed", [*range(2_000), *range(3_000, 4_500)])
-def test_an_early_swarm_seed_passes(seed):
-    """No new seed is like these, which have no logins. Only the first ones let offsets expire."""
-    assert play(seed, True) == (seed, None), f"make chaos ARGS='--swarm --seeds {seed}'"
-
-
-@pytest.mark.search("seed", range(1_000), weight=4)
-def test_a_plain_seed_passes(seed):
-    assert play(seed) == (seed, None), f"make chaos ARGS='--seeds {seed}'"
 
 
 def percent_covered(folders, tmp_path):

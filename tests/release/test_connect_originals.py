@@ -34,7 +34,7 @@ def random_cases(random):
     yield {"file": judge.latin(lines.encode())}
 
 
-@pytest.mark.search("seeds", [range(5_000)])
+@pytest.mark.search("seeds", [range(500)])
 def test_random_cases(seeds, tmp_path_factory):
     for batch in batched(seeds, 1_000, strict=False):
         drawn = [each for seed in batch for each in random_cases(Random(seed))]

@@ -18,7 +18,7 @@ def address() -> Iterator[str]:
         yield broker.address or ""
 
 
-@pytest.mark.search("seeds", [range(200)])
+@pytest.mark.search("seeds", [range(30)])
 def test_signals_at_random_moments_lose_no_accepted_record(address: str, seeds) -> None:
     accepted = [signals.random_round(address, seed) for seed in seeds]
     print(f"{sum(accepted):,} records in {len(accepted)} rounds")

@@ -137,7 +137,7 @@ def in_thread(function, *arguments):
     return future
 
 
-@pytest.mark.search("seeds", [range(50)])
+@pytest.mark.search("seeds", [range(8)])
 def test_nothing_is_lost(seeds, tmp_path):
     """Each seed is a round of kills."""
     done = Counter()

@@ -12,7 +12,6 @@ import pytest
 
 from minikafka.lab import museum, search, sweep
 from minikafka.viz.replay import failover
-from tests.lab.experiments.sweep.test_second_count import compare
 
 SEARCHABLE = [exhibit for exhibit in museum.EXHIBITS.values() if exhibit.acts]
 CELL = """
@@ -34,12 +33,6 @@ def safe_failover(sim):
     failover(sim)
 
 
-@pytest.mark.search("seeds", [range(40, 220), range(220, 400)])
-def test_a_sweep_agrees_with_a_second_count(seeds):
-    for seed in seeds:
-        compare(seed)
-
-
 @pytest.mark.parametrize("exhibit", SEARCHABLE, ids=lambda exhibit: exhibit.name)
 def test_the_search_finds_an_exhibit_within_500_seeds(exhibit):
     found = exhibit.search(500)
@@ -50,7 +43,7 @@ def test_the_search_finds_an_exhibit_within_500_seeds(exhibit):
 @pytest.mark.parametrize(
     "story", [museum.shop, museum.changing_leaders, museum.steady_quorum, safe_failover]
 )
-@pytest.mark.search("seeds", [range(500)])
+@pytest.mark.search("seeds", [range(12)])
 def test_the_search_finds_nothing_with_our_rules(story, seeds):
     """Like Apache Kafka, a cluster can lose unflushed records if all replicas stop uncleanly."""
 

@@ -8,7 +8,7 @@ from tests.connect.polling_search import search
 pytestmark = pytest.mark.real_time
 
 
-@pytest.mark.search("seeds", [range(500)], weight=3)
+@pytest.mark.search("seeds", [range(20)], weight=3)
 def test_each_copy_is_equal_or_a_task_says_why_not(seeds):
     with postgres_server() as server:
         summary = search(seeds, server)

@@ -51,7 +51,6 @@ def run_the_connectors_tests(version, *options):
     return run.wait()  # at Ctrl-C, `subprocess.call` would kill it before it stops its server
 
 
-# These are no cases of one test, because the soak may leave out all cases but one.
 def test_the_oldest_version_passes_the_connectors_tests():
     assert run_the_connectors_tests(OLDEST, "-k", f"not ({SINCE_15})") == 0
 

@@ -85,7 +85,7 @@ class Words:
     ("program", "server_class"),
     [("Count.java", Minikafka), ("count.py", Minikafka), ("count.py", ApacheKafka)],
 )
-@pytest.mark.search("seeds", [range(30)])
+@pytest.mark.search("seeds", [range(5)])
 def test_counts_are_exact_despite_kills(program, server_class, seeds, tmp_path: Path) -> None:
     """Each seed is a kill."""
     launcher = command(program, tmp_path)

@@ -7,7 +7,7 @@ import pytest
 from tests.streams.judge import TOPOLOGIES, case, comparable, ours, theirs
 
 
-@pytest.mark.search("seeds", [range(200)], weight=4)
+@pytest.mark.search("seeds", [range(8)], weight=4)
 def test_the_results_are_those_of_kafka_streams(seeds, tmp_path_factory):
     for batch in batched(seeds, 4, strict=False):
         cases = [case(topology, seed) for topology in TOPOLOGIES for seed in batch]

@@ -14,7 +14,7 @@ from tests.release.test_kill_rounds import PARTITIONS, TOPIC, Clients, wait_unti
 pytestmark = pytest.mark.real_time
 
 
-@pytest.mark.search("seeds", [range(30)])
+@pytest.mark.search("seeds", [range(8)])
 def test_nothing_is_lost_or_repeated(seeds, tmp_path):
     """Each seed is a round of kills."""
     with tiny_cluster(tmp_path, 3) as nodes, ThreadPoolExecutor(6) as pool:

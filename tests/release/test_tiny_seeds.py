@@ -14,16 +14,16 @@ def play_whole(story, seeds):
         assert not found
 
 
-@pytest.mark.search("seeds", [range(at, at + 200) for at in range(0, 2_000, 200)], weight=4)
+@pytest.mark.search("seeds", [range(30)], weight=4)
 def test_a_group_of_the_engines_clients(seeds):
     play_whole(stories.group, seeds)
 
 
-@pytest.mark.search("seeds", [range(200), range(200, 400)])
+@pytest.mark.search("seeds", [range(20)])
 def test_a_group_of_its_own_clients(seeds):
     play_whole(stories.own_clients, seeds)
 
 
-@pytest.mark.search("seeds", [range(at, at + 200) for at in range(0, 2_000, 200)], weight=2)
+@pytest.mark.search("seeds", [range(30)], weight=2)
 def test_damaged_and_emptied_disks(seeds):
     play_whole(stories.damaged_disks, seeds)

@@ -1,4 +1,4 @@
-"""A few random inputs for each topology. tests/release/test_streams_results.py has 200."""
+"""A few random inputs for each topology. tests/release/test_streams_results.py has more."""
 
 import pytest
 

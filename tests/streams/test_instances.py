@@ -53,7 +53,7 @@ def tasks(program, name):
 @pytest.mark.sample(where=lambda seed: seed == 0)
 @pytest.mark.parametrize("seed", range(3))
 def test_exactly_once_gives_the_serial_results_under_faults(seed, tmp_path):
-    """tests/release/test_streams_seeds.py has 500 seeds."""
+    """tests/release/test_streams_seeds.py has more seeds."""
     assert check(seed, tmp_path).struck_while_restoring
 
 

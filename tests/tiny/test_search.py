@@ -16,7 +16,7 @@ from . import stories
     "story", [stories.group, stories.own_clients, stories.roaming_reader, stories.damaged_disks]
 )
 def test_faults_do_no_harm(story):
-    """tests/release/test_tiny_seeds.py plays 2,000 seeds of the first and the last."""
+    """tests/release/test_tiny_seeds.py plays more seeds of the first and the last."""
     assert not search(story, seeds=6, workers=1)
 
 

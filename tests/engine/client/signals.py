@@ -1,7 +1,7 @@
 """Programs that get a signal in the middle of a client call, and the checks that follow.
 
 `Steps` sends the signal at a chosen step of the main thread. `random_round` sends it from another
-process at a random time. The ordinary suite runs a sample of both, and the soak tests run more.
+process at a random time. The ordinary suite runs a sample of both, and the release suite more.
 """
 
 from __future__ import annotations

@@ -1,11 +1,10 @@
 """A cluster loses no data under random faults, and each invariant catches a bug.
 
-To run more seeds than the default, set `MINIKAFKA_SEEDS=5000` or use `make chaos`.
+`make chaos` plays any seeds.
 """
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator
 from itertools import count
 from typing import Any
@@ -27,9 +26,6 @@ from tests.chaos.schedules import Fault, invent
 
 pytestmark = pytest.mark.slow
 
-SEEDS = range(int(os.environ.get("MINIKAFKA_SEEDS", "200")))
-
-
 RARE = {
     4556: "a delayed request creates a deleted topic again",
     6286: "a restarted broker gets the retry of an earlier batch",
@@ -37,8 +33,8 @@ RARE = {
 }
 
 
-@pytest.mark.sample(where=lambda seed: seed < 8 or seed in RARE)
-@pytest.mark.parametrize("seed", sorted({*SEEDS, *RARE}))
+@pytest.mark.sample(where=lambda seed: seed < 4 or seed in RARE)
+@pytest.mark.search("seed", [*range(40), *RARE], weight=4)
 def test_a_cluster_survives(seed: int) -> None:
     assert Chaos(seed).outcome() is None, f"make chaos ARGS='--seeds {seed}'"
 

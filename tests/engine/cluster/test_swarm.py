@@ -1,6 +1,6 @@
-"""A sample of the swarm search, and the shrunk stories of the bugs that it has found.
+"""The swarm search, and the shrunk stories of the bugs that it has found.
 
-tests/release/test_chaos.py has the whole search.
+tests/release/test_chaos.py checks that the search would find those bugs again.
 """
 
 from pathlib import Path
@@ -12,6 +12,7 @@ from minikafka.wire.errors import ErrorCode, KafkaError
 from tests.chaos import chaos
 from tests.chaos.chaos import Chaos
 from tests.chaos.schedules import (
+    DEFAULT_SWARM_SEEDS,
     MEMBERSHIP_SEED,
     STEPS,
     TRANSACTION_SEED,
@@ -36,8 +37,8 @@ def of_seed(seed):
 
 
 @pytest.mark.slow
-@pytest.mark.sample(where=lambda seed: seed < 4 or seed == TRANSACTION_SEED)
-@pytest.mark.parametrize("seed", [*range(20), *range(TRANSACTION_SEED, TRANSACTION_SEED + 5)])
+@pytest.mark.sample(where=lambda seed: seed in (0, 1, TRANSACTION_SEED))
+@pytest.mark.search("seed", DEFAULT_SWARM_SEEDS, weight=16)
 def test_a_cluster_survives(seed):
     assert of_seed(seed).outcome() is None, f"make chaos ARGS='--swarm --seeds {seed}'"
 

@@ -21,7 +21,7 @@ pytestmark = [
     pytest.mark.slow,
     pytest.mark.sample(where=lambda seed=0: seed == 0),
 ]
-each_seed = pytest.mark.parametrize("seed", range(20))
+each_seed = pytest.mark.search("seed", range(2))
 Remedy = Callable[[Incident], object]
 
 

@@ -113,8 +113,8 @@ def requests_with_each_value(sim):
     return Counter(record.value for batch in batches for record in batch)
 
 
-@pytest.mark.sample(where=lambda seed: seed < 2)
-@pytest.mark.parametrize("seed", range(50))
+@pytest.mark.sample(where=lambda seed: seed == 0)
+@pytest.mark.search("seed", range(6))
 def test_the_records_agree_with_the_delivery_reports_and_the_log(seed):
     sim, reports = play(seed)
     places = read_back(sim)

@@ -628,7 +628,7 @@ def test_other_brokers(kind):
 @pytest.mark.sample(every=3)
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "seed", [*range(6), *(pytest.param(n, marks=pytest.mark.release) for n in range(6, 80))]
+    "seed", [*range(6), *(pytest.param(n, marks=pytest.mark.release) for n in range(6, 24))]
 )
 def test_the_last_frame_of_a_random_run_agrees_with_the_admin(seed):
     random = Random(seed)

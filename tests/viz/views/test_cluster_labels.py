@@ -125,7 +125,7 @@ def columns_in(frame):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "seed", [*range(7), *(pytest.param(n, marks=pytest.mark.release) for n in range(7, 40))]
+    "seed", [*range(7), *(pytest.param(n, marks=pytest.mark.release) for n in range(7, 16))]
 )
 def test_each_label_is_true_at_the_time_of_its_frame(seed):
     story = Story(seed)

@@ -441,7 +441,7 @@ def test_a_leader_that_restarts_after_a_power_failure_loses_nothing_that_its_fol
 
 
 @pytest.mark.sample(where=lambda seed: seed < 12 or seed == 137)
-@pytest.mark.parametrize("seed", range(200))
+@pytest.mark.search("seed", [*range(60), 137])
 @pytest.mark.slow
 def test_what_is_written_and_not_lost_is_on_the_leaders_disk(seed):
     sim, brokers, _ = replicated.random_run(seed)

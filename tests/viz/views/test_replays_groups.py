@@ -110,7 +110,7 @@ def random_group(seed):
     return sim, Groups(sim)
 
 
-SEEDS = [*range(4), *(pytest.param(seed, marks=pytest.mark.release) for seed in range(4, 40))]
+SEEDS = [*range(4), *(pytest.param(seed, marks=pytest.mark.release) for seed in range(4, 12))]
 
 
 @pytest.mark.parametrize("seed", SEEDS)

@@ -152,7 +152,7 @@ def opened(tab: Opened) -> Opened:
 
 
 def turn(number: int) -> Any:
-    """`make test-all` gives each widget one of the six checks, and `make soak` the others."""
+    """CI gives each widget one of the six checks, and the release suite the others."""
     return pytest.mark.sample(where=lambda widget: [*WIDGETS].index(widget) % 6 == number)
 
 

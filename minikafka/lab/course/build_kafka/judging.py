@@ -16,8 +16,8 @@ into them. Stage 1 is the ordinary case, which the simplest version of the funct
 function that keeps the first two promises must pass the stories of those two stages.
 
 The stories have no transaction marker, and no fetch of 0 bytes.
-`make soak ARGS=tests/lab/course/build_kafka` counts the small changes of our answers that they
-notice.
+`pytest -s tests/lab/course/build_kafka -k mutants` counts the small changes of our answers that
+they notice.
 """
 
 from __future__ import annotations

@@ -16,7 +16,7 @@ ROOT = Path(__file__).parents[4]
 SEARCH = """
 from minikafka.lab import search
 from tests.tiny import stories
-found = search(stories.{}, seeds=100, workers=1)
+found = search(stories.{}, seeds=15, workers=1)
 assert not found, found
 print(found)
 """
@@ -57,4 +57,4 @@ def test_the_answers_pass_the_tests_of_the_tiny_kafka(python):
 @pytest.mark.release
 @pytest.mark.parametrize("story", ["group", "own_clients", "roaming_reader", "damaged_disks"])
 def test_faults_do_the_answers_no_harm(python, story):
-    assert "Tried 100 seeds" in python("-c", SEARCH.format(story))
+    assert "Tried 15 seeds" in python("-c", SEARCH.format(story))

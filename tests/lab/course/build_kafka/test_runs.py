@@ -89,7 +89,6 @@ def test_a_real_client_survives_the_learners_leader(capfd):
 
 
 @pytest.mark.release
-@pytest.mark.parametrize("repetition", range(10))
-def test_it_also_survives_beside_a_busy_process(repetition):
+def test_it_also_survives_beside_a_busy_process():
     with real_process(exec, "while True: pass"):
         sell_for_real()

@@ -60,7 +60,7 @@ def test_a_readers_changes_to_the_service_stay_until_a_reset(copied):
 
 
 @pytest.mark.release
-@pytest.mark.search("seeds", [range(100)], weight=3)
+@pytest.mark.search("seeds", [range(8)], weight=3)
 def test_a_long_search_finds_no_harm_in_the_copied_story(copied, seeds, monkeypatch):
     monkeypatch.syspath_prepend(copied)
     shop = importlib.import_module("test_order_service").shop

@@ -241,8 +241,8 @@ def test_measuring_does_not_change_the_run():
     assert [*compare(0).trace.lines()] == [*play(Shop, 0, network=LINK).trace.lines()]
 
 
-@pytest.mark.sample(where=lambda seed: seed < 9)
+@pytest.mark.sample(where=lambda seed: seed < 4)
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(1, 40))
+@pytest.mark.search("seed", range(1, 25))
 def test_the_table_agrees_with_the_storys_own_count(seed):
     compare(seed)

@@ -56,7 +56,7 @@ def test_twenty_seeds_find_the_window(library, version):
 @pytest.mark.sample(where=lambda seeds, version: len(seeds) == 2 and version == "transactional")
 @each_library
 @pytest.mark.parametrize("version", ["idempotent", "transactional"])
-@pytest.mark.search("seeds", [range(2), *(range(at, at + 100) for at in range(0, 500, 100))])
+@pytest.mark.search("seeds", [range(2), range(2, 12)])
 def test_a_right_service_comes_to_no_harm(library, version, seeds):
     settings = {"library": library, "version": version}
     for batch in batched(seeds, 10, strict=False):

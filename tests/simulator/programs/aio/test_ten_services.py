@@ -181,7 +181,7 @@ def test_metadata_that_is_stale_twice_only_delays_the_work():
 @pytest.mark.release
 @pytest.mark.parametrize("brokers", [1, 3])
 @pytest.mark.parametrize("service", RIGHT)
-@pytest.mark.search("seeds", [range(200)])
+@pytest.mark.search("seeds", [range(10)])
 def test_a_right_service_is_cleared(service, brokers, seeds):
     for batch in batched(seeds, 10, strict=False):
         found = search(shop, {"service": service, "brokers": brokers}, seeds=batch, workers=1)

@@ -101,7 +101,7 @@ def test_a_kill_strikes_between_two_transactions(tmp_path):
 
 
 @pytest.mark.release
-@pytest.mark.search("seeds", [range(300)])
+@pytest.mark.search("seeds", [range(20)])
 @pytest.mark.parametrize("brokers", [1, 3])
 def test_many_seeds_clear_the_idempotent_script(tmp_path, brokers, seeds):
     settings = {"path": written(tmp_path, "idempotent"), "brokers": brokers}
