@@ -5,7 +5,8 @@ Of a large matrix, CI runs a sample, and the release suite the rest. `pytest` ru
     @pytest.mark.sample(where=lambda seed: seed < 10)
     @pytest.mark.parametrize("seed", range(200))
 
-`sample(every=3)` takes the first case and every third one after it.
+`sample(every=3)` takes the first case and every third one after it, among those that `where`
+allows.
 
 Some tests need programs that may not be installed (kcat, Chromium, Java), and skip with a clear
 reason without them. On machines that should have them all, `MINIKAFKA_NO_SKIP=1` turns every skip
@@ -103,13 +104,17 @@ def pytest_itemcollected(item: pytest.Item) -> None:
     if item.get_closest_marker("release"):
         return
     given = item.callspec.params if hasattr(item, "callspec") else {}
-    test = item.nodeid.partition("[")[0]
+    every = 1
     for mark in item.iter_markers("sample"):
         where = mark.kwargs.get("where", lambda: True)
         names = given.keys() & inspect.signature(where).parameters.keys()
-        is_passed_over = cases_collected[test] % mark.kwargs.get("every", 1)
-        if is_passed_over or not where(**{name: given[name] for name in names}):
+        if not where(**{name: given[name] for name in names}):
             item.add_marker("release")
+            return
+        every *= mark.kwargs.get("every", 1)
+    test = item.nodeid.partition("[")[0]
+    if cases_collected[test] % every:
+        item.add_marker("release")
     cases_collected[test] += 1
 
 

@@ -42,6 +42,7 @@ def drawing(cell):
     return cell.locator(".mk-picture").first.text_content()
 
 
+@pytest.mark.release
 def test_impatient_clicks_start_python_and_send_one_order(open_page):
     page = open_page(GAME)
     cell = page.locator(".cell").first
@@ -123,6 +124,7 @@ def test_the_page_says_so_if_minikafka_cannot_be_downloaded(browser, server):
     visit.context.close()
 
 
+@pytest.mark.release
 def test_a_stored_slider_needs_no_python_and_keeps_its_value_when_python_starts(open_page):
     page = open_page(PRODUCER)
     first = page.locator(".cell").first
@@ -192,7 +194,7 @@ def test_a_cell_that_needs_sockets_says_so_and_has_no_dead_button(open_page):
     assert cell.get_by_role("button").all_inner_texts() == ["replay", "back", "step"]
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.release
 @pytest.mark.parametrize("name", [GROUPS, SERVICE])
 def test_a_page_has_two_widths_on_one_axis_and_the_menu_shows_it(open_page, name):
     page = open_page(name)

@@ -433,6 +433,7 @@ def in_sight(page: Any, selector: str) -> bool:
 wait_until = partial(waiting.wait_until, within_s=20)
 
 
+@pytest.mark.release
 def test_shift_enter_leaves_a_view_on_the_screen(browser: Any, lab: str) -> None:
     page = browser.new_page(viewport={"width": 1280, "height": 720})
     page.goto(lab.format(path="04_the_producer.ipynb"))

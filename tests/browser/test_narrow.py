@@ -4,6 +4,7 @@ import json
 import re
 from base64 import b64decode
 
+import pytest
 from playwright.sync_api import expect
 
 from .test_lab import opened_and_run
@@ -29,6 +30,7 @@ def reopened(browser, lab, name):
     return page
 
 
+@pytest.mark.release
 def test_two_views_stack_and_their_saved_pictures_stay_readable(browser, lab, lab_folder):
     write(lab_folder / "narrow.ipynb", SHOP, "one(2)", "two(3)")
     session = opened_and_run(browser, lab, "narrow.ipynb")

@@ -107,6 +107,7 @@ def is_open(address):
         return probe.connect_ex((host, int(port))) == 0
 
 
+@pytest.mark.release
 def test_an_isolated_leader_diverges_and_its_lost_records_go_after_the_heal(browser, lab):
     playground = Playground(browser, lab, {"acks": 1})
     with playground.shop as shop:
@@ -134,6 +135,7 @@ def test_an_isolated_leader_diverges_and_its_lost_records_go_after_the_heal(brow
     playground.close()
 
 
+@pytest.mark.release
 @pytest.mark.skipif(
     Version(version("jupyterlab")) < Version("4.4") or Version(version("ipykernel")).major < 7,
     reason="needs subshells",
@@ -160,6 +162,7 @@ def test_the_buttons_and_the_picture_work_while_a_cell_runs(browser, lab, lab_fo
     playground.close()
 
 
+@pytest.mark.release
 def test_without_subshells_a_running_cell_disables_the_buttons_and_no_click_fires_late(
     browser, lab, tmp_path
 ):
@@ -186,7 +189,7 @@ def test_without_subshells_a_running_cell_disables_the_buttons_and_no_click_fire
     playground.close()
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.release
 @pytest.mark.parametrize("height", [650, 1100])
 def test_run_all_ends_on_the_whole_picture_in_a_slow_browser(browser, lab, height):
     """In a slow browser, JupyterLab centres the last cell after the picture has appeared."""

@@ -253,6 +253,7 @@ def test_a_phones_first_screen_says_what_kafka_is(
     visit.leave()
 
 
+@pytest.mark.release
 @pytest.mark.skipif(not shutil.which("npm"), reason="needs npm to download MiniSearch")
 def test_the_menu_leads_to_a_section_to_the_notebook_and_to_the_source(
     browser: Any, server: str
@@ -473,6 +474,7 @@ def test_the_opening_needs_no_python_and_the_projector_stays_on(browser: Any, se
     visit.leave()
 
 
+@pytest.mark.release
 def test_a_chapter_runs_in_the_browser(browser: Any, server: str, folder: Path) -> None:
     """Python starts only once, because that takes most of the time."""
     if not shutil.which("npm"):
@@ -574,6 +576,7 @@ def test_a_chapter_runs_in_the_browser(browser: Any, server: str, folder: Path) 
     visit.leave()
 
 
+@pytest.mark.release
 @pytest.mark.skipif(not shutil.which("npm"), reason="needs npm to download Pyodide")
 def test_each_common_question_runs_alone_and_can_be_restored(browser: Any, server: str) -> None:
     visit = Visit(browser, server, "questions.html")

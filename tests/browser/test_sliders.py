@@ -88,7 +88,7 @@ def test_two_views_stand_side_by_side_and_are_saved(session):
     assert saved.is_hidden() and saved.locator("img[alt^='Offsets(']").count() == 2
 
 
-@pytest.mark.sample(where=lambda number: number == "06")
+@pytest.mark.release
 @pytest.mark.parametrize("number", ["02", "04", "05", "06", "07", "08", "09"])
 def test_a_chapters_first_screen_has_its_whole_view(browser, lab, number):
     page = browser.new_page(viewport={"width": 1366, "height": 768})

@@ -88,6 +88,7 @@ def wait_for_advice(cell: Any, words: str) -> None:
     cell.page.wait_for_function(has_words, arg=cell.element_handle())
 
 
+@pytest.mark.release
 def test_a_late_widget_keeps_its_still_picture_and_then_follows_the_kernel(opened: Open) -> None:
     notebook = opened(CHART, VIEW, CARD, VERDICT, CHANGED)
     notebook.page.evaluate(PREFIX, "await window.released;")
@@ -149,6 +150,7 @@ def test_an_outdated_still_picture_does_not_return(opened: Open) -> None:
     assert box.locator(".mk-saved").is_hidden()
 
 
+@pytest.mark.release
 def test_one_cell_that_runs_hides_no_stored_chart(browser: Any, lab: str, lab_folder: Path) -> None:
     notebook = Notebook(browser, lab.format(path=copy_of("04_the_producer", lab_folder)))
     notebook.evaluate("for (const cell of panel.content.model.cells) cell.trusted = true")
@@ -179,7 +181,7 @@ def test_a_widget_that_fails_says_what_to_do(opened: Open, statement: str, advic
         cell.locator(".mk-saved").wait_for()
 
 
-@pytest.mark.sample(where=lambda extension: extension == "anywidget")
+@pytest.mark.release
 @pytest.mark.parametrize("extension", ["anywidget", "@jupyter-widgets", "jupyterlab-plotly"])
 def test_a_missing_extension_is_named(opened: Open, extension: str) -> None:
     is_plotly = "plotly" in extension

@@ -61,7 +61,7 @@ def look(page):
     return " ".join(found["seen"].split())
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.sample(every=4)
 @pytest.mark.parametrize(
     ("name", "width", "height"),
     [(DECKS[0], 1280, 720), (DECKS[0], 1920, 1080), (DECKS[1], 1024, 768)],
@@ -82,7 +82,7 @@ def test_each_slide_fills_the_projector_with_large_text(browser, server, name, w
     visit.leave()
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("name", "width", "height"),
     [(DECKS[0], 1280, 720), (DECKS[0], 1366, 650), (DECKS[1], 1366, 768)],
@@ -151,7 +151,7 @@ def test_a_tablet_shows_the_whole_slide_also_after_it_is_turned(browser, server,
     visit.leave()
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.release
 @pytest.mark.parametrize(("name", "width"), [(DECKS[0], 390), (DECKS[1], 360)])
 def test_a_phone_shows_each_slide_as_one_readable_column(browser, server, name, width):
     visit = touch(browser, server, name, width, 800)
@@ -334,6 +334,7 @@ def test_each_note_does_what_it_promises(browser, server):
     visit.leave()
 
 
+@pytest.mark.release
 def test_a_participant_gets_help_with_mistakes_and_can_stop_a_loop(browser, server):
     if not shutil.which("npm"):
         pytest.skip("needs npm to download Pyodide")
@@ -376,6 +377,7 @@ def test_the_menu_leads_to_a_slide(browser, server):
     visit.leave()
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("name", DECKS)
 def test_each_slide_that_can_be_edited_shows_it(browser, server, name):
     visit = open_deck(browser, server, name)

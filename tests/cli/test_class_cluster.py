@@ -190,6 +190,7 @@ def needs_a_password_at_every_port(cluster):
         socket.create_server((HOST, port)).close()  # the nodes' own ports are not at --host
 
 
+@pytest.mark.release
 @needs_linux
 def test_the_terminal_kills_and_starts_nodes_after_a_time_in_the_background(tmp_path):
     start = f"minikafka cluster --data . --host {HOST} --base-port {BASE} {ONE}"

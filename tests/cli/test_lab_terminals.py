@@ -173,6 +173,7 @@ def test_a_broker_and_its_files(new_terminal):
     first.stop()
 
 
+@pytest.mark.release
 def test_a_cluster_and_its_programs(new_terminal, home):
     _, cluster, create, orders = commands_of("handout")  # the first one installs the wheel
     address = f"127.0.0.1:{CLUSTER_PORT}"

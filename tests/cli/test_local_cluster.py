@@ -113,6 +113,7 @@ def test_dedicated_controllers_end_with_the_process_that_started_them(tmp_path: 
     assert [each.name for each in (tmp_path / "3" / "data").glob("*-0")] == ["__cluster_metadata-0"]
 
 
+@pytest.mark.release
 def test_one_broker_can_be_the_only_controller_and_offline_partitions_are_shown(tmp_path, call):
     size = ("--brokers", "2", "--controllers", "1", "--base-port", str(BASE + 16))
     command = [sys.executable, "-m", "minikafka", "cluster", "--data", str(tmp_path), *size]
@@ -129,6 +130,7 @@ def test_one_broker_can_be_the_only_controller_and_offline_partitions_are_shown(
             running.terminate()
 
 
+@pytest.mark.release
 def test_a_broker_is_ready_after_a_kill_only_when_it_serves_clients(tmp_path):
     with Cluster(tmp_path) as cluster:
         node = cluster.nodes[2]
@@ -141,7 +143,7 @@ def test_a_broker_is_ready_after_a_kill_only_when_it_serves_clients(tmp_path):
             again.end()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.skipif(not Path("/proc/self/stat").exists(), reason="needs /proc")
 @pytest.mark.parametrize("silent", ["SIGKILL", "SIGSTOP"])
 def test_a_stopping_controller_waits_only_for_voters_that_may_answer(silent, tmp_path):
@@ -165,7 +167,7 @@ def test_a_stopping_controller_waits_only_for_voters_that_may_answer(silent, tmp
             running.terminate()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_an_election_that_fails_in_part_shows_the_new_leaders(tmp_path, call):
     size = ("--brokers", "3", "--controllers", "1", "--base-port", str(BASE + 10))
     command = [sys.executable, "-m", "minikafka", "cluster", "--data", str(tmp_path), *size]

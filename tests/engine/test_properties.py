@@ -120,6 +120,7 @@ PIECES = [
 ]
 
 
+@pytest.mark.release
 @pytest.mark.real_time
 @pytest.mark.timeout(120)
 def test_java_reads_the_same_from_thousands_of_files(tmp_path: Path) -> None:

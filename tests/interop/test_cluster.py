@@ -14,6 +14,7 @@ from bench import numbered_records
 from bench.failover import Plan, Violation, run
 
 
+@pytest.mark.release
 def test_nothing_is_lost_while_brokers_fail() -> None:
     plan = Plan(6, ("leader", "controller", "coordinator", "cluster", "disk", "controller-clock"))
     steps: list[None] = []

@@ -36,6 +36,7 @@ def text(size_bytes: int) -> bytes:
 
 
 # What has to come back is what was sent, so no other broker need be asked.
+@pytest.mark.sample(every=2)
 @only_on(Minikafka, Listening)
 @pytest.mark.parametrize("codec", ["none", "zstd"])
 def test_50_mb_of_text_come_back_byte_identical(server: Server, codec: str) -> None:

@@ -115,7 +115,7 @@ def staged(sim: mk.Simulator, client: str) -> Iterator[Stage]:
         yield Stage(sim, client, stack)
 
 
-@pytest.mark.sample(where=lambda client: client in ("confluent_kafka", "java"))
+@pytest.mark.sample(where=lambda client: client in ("confluent_kafka", "java"), every=2)
 @pytest.mark.parametrize("client", NAMES)
 def test_a_client_produces_and_consumes_in_a_group_through_a_failover(client: str) -> None:
     sim = mk.Simulator(seed=7)

@@ -52,7 +52,7 @@ def test_a_producer_and_two_members(client):
         assert [(row.reader.name, row.reader.group) for row in snapshot().rows] == owners
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.release
 @pytest.mark.parametrize(
     "protocol",
     [{}, {"partition.assignment.strategy": "cooperative-sticky"}, {"group.protocol": "consumer"}],
@@ -92,6 +92,7 @@ def test_members_come_and_go_and_their_lag_counts_from_the_commit(protocol):
         assert snapshot().rows[0].lag == 2
 
 
+@pytest.mark.release
 def test_a_member_that_is_killed_while_its_request_travels_is_shown_as_silent():
     sim, snapshot = cluster()
     with ExitStack() as stack:

@@ -154,7 +154,7 @@ def test_a_client_writes_reads_and_resumes_its_group(nodes, client, request):
     resumes(client, nodes[0].address, client.__name__, request)
 
 
-@pytest.mark.sample(where=lambda server_class: server_class is not Listening)
+@pytest.mark.sample(where=lambda server_class: server_class is not Listening, every=2)
 def test_tinys_clients_work_with_other_brokers(server, request):
     resumes(with_tiny, server.address, "tiny", request)
 

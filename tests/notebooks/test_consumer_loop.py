@@ -145,6 +145,7 @@ def billing(request, address, tmp_path):
         yield kind(address, tmp_path / "bills", stack)
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize("billing", ["09", "12"], indirect=True)
 def test_both_busy_members_are_replaced_without_a_pause_or_a_duplicate(billing, tmp_path):
     """No timeout has to pass, because each member finishes its order, and leaves the group."""
@@ -190,6 +191,7 @@ def test_the_next_owner_begins_at_the_order_that_has_failed(billing):
     assert billing.bills() == ["A tea", "A cake", "B soup", "B pie"] and a.wait(30) == 1
 
 
+@pytest.mark.release
 def test_work_that_is_too_slow_ends_the_loop_with_its_reason(billing, capsys):
     a, _ = billing.start_two(**IMPATIENT)
     billing.sell(["slow", "cake"])

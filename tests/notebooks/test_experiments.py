@@ -70,7 +70,7 @@ def test_lingering_saves_few_requests_at_a_low_rate():
     assert requests["5"] > 0.9 * requests["0"] and requests["50"] > 0.6 * requests["0"]
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.release
 @pytest.mark.parametrize(("batch_size", "factor"), [("16_384", 5), ("1_000_000", 2)])
 def test_acks_all_doubles_one_order_and_costs_a_burst_more(batch_size, factor):
     one, every = curves("burst", "16_384", batch_size)
@@ -93,7 +93,7 @@ def test_compression_pays_while_the_link_is_slower_than_the_codec():
     assert (speeds["gzip"], speeds["zstd"]) == (100, 250)
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.release
 @pytest.mark.parametrize(
     "change",
     [(), ("sleep(20)", "sleep(200)"), ("max_poll_records=10", 'group_protocol="consumer"')],
@@ -106,6 +106,7 @@ def test_partitions_and_a_hot_key_limit_a_group(change):
     assert hot[1] < max(hot.values()) < 2 * hot[1]
 
 
+@pytest.mark.release
 def test_a_failover_takes_about_one_session():
     waits_s = defaultdict(list)
     for row in run("failover")["rows"]:
@@ -282,11 +283,13 @@ def test_an_election_needs_randomness():
     assert medians[200] < medians[300] < 287 < medians[155]
 
 
+@pytest.mark.release
 def test_a_narrow_range_is_enough_on_a_faster_network():
     faster = {"latency_us=70_000, jitter_us=10_000": "latency_us=7_000, jitter_us=1_000"}
     assert median(elections(faster, [155])[155]) < 200
 
 
+@pytest.mark.release
 def test_a_fixed_timeout_for_followers_costs_a_round():
     fixed = {"return 1_500 +": "return 1_500 if follows_leader else 1_500 +"}
     assert median(elections(fixed, [200])[200]) > 300

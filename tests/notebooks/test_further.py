@@ -149,6 +149,7 @@ assert chart.data[0].x[-1] > 8, "without the quota, it takes a fraction of a sec
 """
 
 
+@pytest.mark.release
 @pytest.mark.real_time
 def test_the_real_cluster_of_chapter_20_does_what_its_text_says():
     """Its outputs differ from run to run, so nbval ignores them."""
@@ -166,6 +167,7 @@ def test_the_real_cluster_of_chapter_20_does_what_its_text_says():
     assert counts == [("3", "1", "1"), ("3", "0", "1")], done.stdout
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.slow
 @pytest.mark.parametrize("name", museum.EXHIBITS)
 def test_an_exhibit_draws_the_harm_that_it_plays_and_none_when_it_is_fixed(name):
@@ -227,6 +229,7 @@ def test_an_early_kill_in_chapter_14_draws_only_what_is_in_the_topic(after_s, ab
     assert text.endswith("second process: be 2; not 1; or 1; to 2")
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("protocol", "readers"), [("eager", ""), ("cooperative", "AA"), ("consumer", "AC")]

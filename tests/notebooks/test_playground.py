@@ -76,6 +76,7 @@ def test_a_second_run_forgets_the_old_cluster_and_a_client_goes_on(page, cells, 
     page.wait_for("writer")
 
 
+@pytest.mark.release
 def test_the_demo_starts_and_stops_and_leaves_the_picture_to_another_group(page):
     sim = page["sim"]
     page.press("start the demo")
@@ -128,6 +129,7 @@ def test_the_buttons_offer_only_what_is_possible_also_after_a_fault_from_a_cell(
     assert page.buttons.caption == "The port is closed"
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize(
     ("acks", "fault", "has_losses"),
     [(1, "isolate", True), ("all", "isolate", False), (1, None, False)],

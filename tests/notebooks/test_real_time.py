@@ -190,7 +190,7 @@ class ApacheSimulator:
         pass
 
 
-@pytest.mark.sample(where=lambda case: case in ("00", "04"))
+@pytest.mark.release
 @pytest.mark.parametrize("case", FATES)
 def test_apache_kafka_has_the_same_log(case, tmp_path, monkeypatch, capsys):
     """test_consumer_loop.py does this for chapter 09."""

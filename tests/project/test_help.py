@@ -294,7 +294,7 @@ for name in %r:
 """
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_ipython_completes_the_names_and_shows_the_configs(tmp_path, monkeypatch):
     monkeypatch.setenv("IPYTHONDIR", str(tmp_path))
     monkeypatch.setenv("PYTHONUTF8", "1")

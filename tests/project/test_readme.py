@@ -74,6 +74,7 @@ def test_each_figure_is_shown_on_a_page() -> None:
     assert {*shown, PREVIEW} == {path.name for path in ROOT.glob("figures/[!.]*")}
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.real_time
 @pytest.mark.parametrize("is_idempotent", [False, True])
 def test_the_real_client_writes_twice_unless_it_is_idempotent(is_idempotent: bool) -> None:

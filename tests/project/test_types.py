@@ -112,6 +112,7 @@ def test_mypy_accepts_the_examples(folder, monkeypatch):
     assert_only_the_mistakes([sys.executable, "-m", "mypy", *options, "."], folder)
 
 
+@pytest.mark.release
 @pytest.mark.real_time
 def test_pyright_accepts_the_examples(folder):
     needs("node", "npm")

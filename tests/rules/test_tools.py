@@ -92,7 +92,7 @@ def test_a_fork_of_a_recorded_program_does_not_hide_a_rule_error():
         Forks(sim, 7).play((Act(sim.now // 1_000 - 1_500, "kill", 1),))
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_each_side_may_have_its_own_rules(viz):
     both = viz.TwoTheatres(shop, {}, {}, acts=ACTS, rules=(None, EAGER))
     assert both.names == ["the default", "high_watermark = eager"]

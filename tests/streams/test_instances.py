@@ -357,6 +357,7 @@ def test_committed_records_leave_the_repartition_topic():
         assert [*consumer.beginning_offsets([("app-words-repartition", 0)]).values()] == [10]
 
 
+@pytest.mark.release
 @pytest.mark.real_time
 def test_on_sockets_a_cancelled_program_commits_so_nothing_is_repeated():
     async def run_until(count):

@@ -203,6 +203,7 @@ def test_a_run_without_kafka_pays_for_four_small_files() -> None:
     assert done.stdout.split() == small, done.stderr
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize("brokers", [1, 3])
 def test_a_broker_comes_back_with_its_address_and_records(brokers: int) -> None:
     keeps_metadata = {"metadata_recovery_strategy": "none"}  # or `send` blocks without a broker

@@ -10,7 +10,7 @@ from minikafka.simulator.replay.stories import play
 from . import stories
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.sample(every=4)
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "story", [stories.group, stories.own_clients, stories.roaming_reader, stories.damaged_disks]

@@ -32,6 +32,7 @@ def shorter_than_default(config):
             yield name.replace("_", "."), value, usual
 
 
+@pytest.mark.sample(every=8)
 @pytest.mark.slow
 @pytest.mark.parametrize("name", PICTURES)
 def test_the_picture_names_each_timeout_that_a_node_has_shortened(name, monkeypatch):

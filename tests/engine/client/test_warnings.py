@@ -81,6 +81,7 @@ def test_a_broker_dies_and_comes_back(tmp_path: Path, caplog: pytest.LogCaptureF
     broker.close()
 
 
+@pytest.mark.release
 def test_a_broker_that_hangs_is_named(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     with Minikafka(tmp_path / "broker") as broker, Consumer(broker.address) as consumer:
         with Admin(broker.address) as admin:

@@ -359,6 +359,7 @@ def test_topics_come_and_go(world: World) -> None:
         admin.delete_topics(["new"])
 
 
+@pytest.mark.sample(every=3)
 @only_ours
 def test_topics_grow_and_begin_later(world: World) -> None:
     admin, producer, consumer = world.admin(), world.producer(), world.consumer()

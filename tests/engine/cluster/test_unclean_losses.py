@@ -77,6 +77,7 @@ def test_the_replicas_may_recover_from_a_last_leader_with(seed):
     assert of_seed(seed).outcome() is None
 
 
+@pytest.mark.release
 def test_a_users_search_reports_the_loss_that_kafka_allows():
     exhibit = museum.EXHIBITS["the last replica standing"]
     killing = [act.replace("pause", "kill").replace("resume", "restart") for act in exhibit.acts]

@@ -108,6 +108,7 @@ def assert_all_serve(cluster):
             assert admin.describe_cluster().brokers.keys() == {1, 2, 3}
 
 
+@pytest.mark.release
 def test_a_node_of_the_chapters_cluster_restarts_without_a_majority():
     with closing(RealCluster()) as cluster:
         cluster.stop(3)
@@ -117,6 +118,7 @@ def test_a_node_of_the_chapters_cluster_restarts_without_a_majority():
         assert_all_serve(cluster)
 
 
+@pytest.mark.release
 def test_the_start_of_a_killed_node_waits_until_its_old_session_has_expired():
     with closing(RealCluster()) as cluster:
         cluster.kill(2)

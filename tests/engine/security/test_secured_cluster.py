@@ -123,6 +123,7 @@ def survives_kills(cluster):
         assert "-pw" not in node.output()
 
 
+@pytest.mark.release
 def test_a_secured_cluster_survives_the_kill_of_each_node(pem, tmp_path):
     with ExitStack() as stack:
         cluster = Cluster(stack, tmp_path, pem, [MinikafkaNode] * 3)

@@ -234,7 +234,7 @@ def test_no_secret_is_in_a_log_a_trace_a_repr_or_a_description(pem, caplog):
         assert not [line[:300] for line in shown if secret in line]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_removed_first_user_stays_removed_when_the_broker_becomes_a_cluster(tmp_path):
     client, controller = (f"127.0.0.1:{port}" for port in free_ports(2))
     alone = {"node.id": 1, "log.dirs": tmp_path / "data", "listeners": f"PLAINTEXT://{client}"}

@@ -117,7 +117,7 @@ WRONG: dict[int, list[tuple[Remedy, str]]] = {
 }
 
 
-@pytest.mark.sample(where=lambda n: n == 0)
+@pytest.mark.sample(where=lambda n: n == 0, every=8)
 @each_seed
 @pytest.mark.parametrize(("number", "n"), [(k, n) for k in RIGHT for n in range(len(RIGHT[k]))])
 def test_a_right_remedy_passes(number: int, n: int, seed: int) -> None:
@@ -129,7 +129,7 @@ def test_a_right_remedy_passes(number: int, n: int, seed: int) -> None:
     assert red_words_in(incident) == set()
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(every=24)
 @each_seed
 @pytest.mark.parametrize(("number", "n"), [(k, n) for k in WRONG for n in range(len(WRONG[k]))])
 def test_a_wrong_remedy_fails_with_its_consequence(number: int, n: int, seed: int) -> None:
@@ -145,6 +145,7 @@ def red_words_in(incident: Incident) -> set[str]:
     return {each.text for each in shapes if each.attributes.get("fill") == "lost-text"}
 
 
+@pytest.mark.sample(every=5)
 @each_seed
 @pytest.mark.parametrize("number", range(9))
 def test_the_graph_ends_at_the_lag_that_kafkas_tools_report(number: int, seed: int) -> None:
@@ -159,6 +160,7 @@ def test_the_graph_ends_at_the_lag_that_kafkas_tools_report(number: int, seed: i
     }
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize("instances", [0, 5])
 def test_the_unread_records_of_a_deleted_topic_are_lost_and_its_lag_has_a_gap(instances):
     incident = Incident(1)
@@ -218,7 +220,7 @@ def test_a_verdict_needs_both_the_cause_and_the_remedy(monkeypatch: pytest.Monke
     assert accepted == ["16.1"]
 
 
-@pytest.mark.sample(every=4)
+@pytest.mark.sample(every=8)
 @pytest.mark.parametrize(
     ("number", "name"),
     [
@@ -239,6 +241,7 @@ def test_another_name_of_the_cause_is_accepted(
     assert verdict.is_accepted and "The list’s name for it is" in verdict.why
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize(
     ("name", "words"),
     [
@@ -252,6 +255,7 @@ def test_a_missing_an_unknown_and_a_wrong_cause_are_told_apart(name: object, wor
     assert not verdict.is_accepted and verdict.why.startswith(words)
 
 
+@pytest.mark.release
 def test_the_chapter_keeps_the_graph_when_its_reader_adds_a_look(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
@@ -276,6 +280,7 @@ def test_the_seed_decides_the_run(capsys: pytest.CaptureFixture[str]) -> None:
     assert first == again != other
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize(
     ("number", "view", "clue"),
     [

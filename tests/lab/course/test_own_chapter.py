@@ -293,6 +293,7 @@ def test_each_submission_gets_its_own_row(python, lesson, tmp_path):
     assert Path("sizes.py").read_text("utf-8") == FILES["sizes.py"]
 
 
+@pytest.mark.release
 @pytest.mark.real_time
 def test_a_cell_that_hangs_or_kills_the_kernel_costs_only_its_exercise(python, lesson):
     write("../grade.py", FILES["grade.py"].replace("SECONDS = 60", "SECONDS = 20"))

@@ -106,6 +106,7 @@ def test_the_open_task_counts_the_duplicate_once(capsys):
     assert capsys.readouterr().out == "totals: {b'ann': 7, b'kim': 5}\n"
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("task", "edits"),
@@ -255,6 +256,7 @@ def test_a_task_with_a_bill_needs_that_bill():
     assert attempt("read", {"(sim, billed)": "sim"}).why == "Pass `(sim, billed)` to the check."
 
 
+@pytest.mark.sample(every=8)
 @pytest.mark.slow
 @pytest.mark.parametrize(("task", "edits", "said"), MISTAKES + WRONG_BILLS)
 @in_each_language

@@ -33,6 +33,7 @@ def test_a_repair_restores_the_link_between_the_regions():
     assert [latency_us("broker-1", f"broker-{other}") for other in (2, 3)] == [35_000, 500]
 
 
+@pytest.mark.release
 def test_a_token_and_a_test_name_their_network():
     theatre = Theatre(shop, network="one rack", acts=["2 s: kill broker-1"])
     assert Take.parse(theatre.token).network == "one rack"

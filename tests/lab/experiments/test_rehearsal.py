@@ -66,6 +66,7 @@ def test_a_topic_that_refuses_writes_does_not_spoil_the_verdict_on_another():
     assert rehearse(replace(SOUND, nodes=SOUND.nodes[:3], topics=topics)).weak_topics == ["strict"]
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize("are_brokers", [True, False])
 def test_two_of_three_controllers_in_one_rack_are_named(are_brokers):
     nodes = [

@@ -115,6 +115,7 @@ def test_an_unchanged_module_runs_in_other_processes(service, caplog):
     assert search(shop, seeds=1).doubt == ""
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "count", "name"),
@@ -139,7 +140,7 @@ def test_a_search_agrees_and_blames_no_set_after_a_change(service):
     assert found.doubt.startswith("It was not checked") and "the_service.COUNT" in found.doubt
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_an_executor_that_has_the_old_module_is_not_used(service, caplog):
     with ProcessPoolExecutor(1, get_context("spawn")) as pool:
         assert sent(pool) == [1, 1] and STAYS not in caplog.text
@@ -147,7 +148,7 @@ def test_an_executor_that_has_the_old_module_is_not_used(service, caplog):
         assert sent(pool) == [3, 3] and STAYS in caplog.text
 
 
-@pytest.mark.sample(where=lambda target: target == "the_driver.write")
+@pytest.mark.sample(where=lambda target: target == "the_driver.write", every=3)
 @pytest.mark.slow
 @pytest.mark.parametrize("how", ["patch", "mock", "function"])
 @pytest.mark.parametrize("target", ["the_service.save", "the_driver.write"])
@@ -224,7 +225,7 @@ def test_any_active_patch_is_found():
     fingerprints(())
 
 
-@pytest.mark.sample(where=lambda change: change.startswith(("WORDS", "settings", "count")))
+@pytest.mark.sample(where=lambda change: change.startswith(("WORDS", "settings", "count")), every=2)
 @pytest.mark.parametrize(
     "change",
     [

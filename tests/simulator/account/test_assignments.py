@@ -120,6 +120,7 @@ def compare(sim, witness):
             assert witness.node_id not in state.replicas or state.leader < 0
 
 
+@pytest.mark.sample(every=6)
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(8))
 def test_random_runs_agree_with_describe_topics(seed):

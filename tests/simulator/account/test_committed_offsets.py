@@ -90,6 +90,7 @@ def test_a_tiny_kafka_without_reports_is_read_from_its_responses():
     assert commits(sim) == [1]
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["broker", "cluster", "tiny"])
 @pytest.mark.parametrize("seed", range(3))

@@ -11,6 +11,7 @@ from minikafka.simulator.account.history import ABSENT, NOT_YET, Batch, History,
 from minikafka.simulator.account.totals import Tally
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.slow
 @pytest.mark.parametrize("is_transactional", [False, True])
 @pytest.mark.parametrize("seed", range(3))

@@ -166,7 +166,7 @@ def check_overview(story, overview):
         assert lag == 0
 
 
-@pytest.mark.sample(where=lambda seed: seed < 5)
+@pytest.mark.sample(where=lambda seed: seed < 5, every=2)
 @pytest.mark.slow
 @pytest.mark.search("seed", range(16))
 def test_a_random_story(seed):
@@ -208,7 +208,7 @@ def test_a_rare_story(seed):
     test_a_random_story(seed)
 
 
-@pytest.mark.sample(where=lambda seed: seed < 4)
+@pytest.mark.sample(where=lambda seed: seed < 4, every=4)
 @pytest.mark.slow
 @pytest.mark.search("seed", range(16))
 def test_a_story_that_ends_unhealthy(seed):

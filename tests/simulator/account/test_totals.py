@@ -52,6 +52,7 @@ def readable(sim):
     return sum(len(records) for records in iter(lambda: list(reader.poll(8_000)), []))
 
 
+@pytest.mark.sample(every=4)
 @pytest.mark.slow
 @pytest.mark.parametrize("acks", [0, 1])
 @pytest.mark.parametrize(

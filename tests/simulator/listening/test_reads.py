@@ -123,6 +123,7 @@ def words(sim):
     return " ".join([*drawn, *(view.text() for view in views)])
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize("protocol", [CLASSIC, KIP_848], ids=["classic", "consumer"])
 def test_a_killed_member_has_disconnected_and_a_closed_one_has_left(protocol):
     sim = shop(partitions=2)
@@ -365,6 +366,7 @@ def test_a_group_without_visible_fetches_has_missed_nothing():
     assert not re.search("missed|skipped", words(sim))
 
 
+@pytest.mark.release
 def test_each_picture_says_that_a_group_has_no_coordinator():
     sim = mk.Simulator(seed=7)
     brokers = sim.cluster(brokers=3, offsets_topic_replication_factor=1)

@@ -139,7 +139,7 @@ def shared_connection(sim):
         count_work(sim, orders, lambda: [it for (it,) in db.execute("SELECT id FROM bills")])
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_search_finds_the_loss_behind_a_shared_connection():
     assert search(shared_connection, seeds=range(1, 20, 2), workers=1).harm.kind == "lost work"
 
@@ -195,7 +195,7 @@ def test_a_fork_has_its_own_supervisor(sim):
     assert fork._starts["a"] == sim._starts["a"] == 4
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_start_during_a_long_outage_is_no_harm_with_a_supervisor():
     async def bill(billed, servers):
         consumer = AIOKafkaConsumer("orders", bootstrap_servers=servers, **GROUP)

@@ -254,7 +254,7 @@ def test_a_lying_time_entry_is_noticed() -> None:
 # -- what is torn -------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_the_cut_is_where_recovery_cuts() -> None:
     """This holds for any remainder of the tail and any position of a corrupt byte."""
     random = Random(3)

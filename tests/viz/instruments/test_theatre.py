@@ -404,6 +404,7 @@ def test_timers_use_the_timeout_of_the_cluster() -> None:
     assert "election in 1.5 s" in theatre.svg()
 
 
+@pytest.mark.release
 def test_what_happens_at_the_same_instant_is_one_step(
     browser: Any, theatre: Theatre, tmp_path: Path
 ) -> None:

@@ -200,6 +200,7 @@ def test_a_fork_has_the_decisions_of_a_run_from_the_start(monkeypatch: Any) -> N
     assert list(sim.trace.lines()) == list(play(story, 7, acts).trace.lines())
 
 
+@pytest.mark.release
 def test_the_opening_has_kafkas_timing_and_no_technical_terms(browser: Any, tmp_path: Path) -> None:
     theatre = Theatre("kafka_failover", acts=["5 s: kill broker-3"], at_ms=9_000, view="plain")
     assert theatre.price.lost == 0 and 7 < theatre.price.leaderless_s < 9.2

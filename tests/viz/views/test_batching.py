@@ -119,7 +119,7 @@ def test_a_producer_comes_from_one_place():
         Batching(producer=tiny.Producer, kafka=tiny)
 
 
-@pytest.mark.sample(where=lambda seed: seed == 0)
+@pytest.mark.sample(where=lambda seed: seed == 0, every=2)
 @pytest.mark.slow
 @on_both
 @pytest.mark.parametrize("seed", range(2))
@@ -435,6 +435,7 @@ def test_a_large_run_is_counted_whole_and_drawn_in_part():
     assert len(json.dumps(view.scene)) < 20_000 and labels_of(view)
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.slow
 @on_both
 @pytest.mark.parametrize("seed", range(6))

@@ -625,7 +625,7 @@ def test_other_brokers(kind):
     assert {"shop", "orders-0 leader", "2", "audit", "lag 1"} <= set(labels_of(view))
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(every=6)
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "seed", [*range(6), *(pytest.param(n, marks=pytest.mark.release) for n in range(6, 24))]

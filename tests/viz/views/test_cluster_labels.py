@@ -123,6 +123,7 @@ def columns_in(frame):
     return {columns[i][0]: columns[i][1:] for i in range(3)}, " ".join(columns[3])
 
 
+@pytest.mark.sample(every=7)
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "seed", [*range(7), *(pytest.param(n, marks=pytest.mark.release) for n in range(7, 16))]

@@ -252,6 +252,7 @@ def assert_agrees(live, sim, **other):
     assert plain(present) == replace(plain(past), **other)
 
 
+@pytest.mark.sample(every=5)
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(8))
 @pytest.mark.parametrize("kind", ["Story", "Retention", "Transactions", "TinyBrokers"])
@@ -261,6 +262,7 @@ def test_random_faults_end_as_in_the_account(kind, seed):
     assert_agrees(Live(story.sim, None, None), story.sim, **unknown)
 
 
+@pytest.mark.sample(every=4)
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(6))
 def test_random_growth_and_reassignments_end_as_in_the_account(seed):
@@ -296,6 +298,7 @@ def lines_run_by(function):
     return count
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("is_losing", [False, True])
 def test_the_work_of_a_snapshot_does_not_grow_with_the_run(is_losing):

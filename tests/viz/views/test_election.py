@@ -292,7 +292,7 @@ CLAIMS = {
 }
 
 
-@pytest.mark.sample(where=lambda seed: seed == 2)
+@pytest.mark.sample(where=lambda seed: seed == 2, every=2)
 @pytest.mark.slow
 @either_kafka
 @pytest.mark.parametrize("seed", [1, 2, 3])
@@ -362,8 +362,7 @@ def test_without_a_kernel_a_click_shows_the_first_crash_and_replay_tells_it(show
     says(page, "This is a recording")
 
 
-@pytest.mark.sample(where=lambda kafka: kafka is not None)
-@pytest.mark.slow
+@pytest.mark.release
 @either_kafka
 def test_each_restarted_node_follows_until_the_story_ends_and_starts_again(show, kafka):
     view = Election(kafka=kafka)
@@ -470,6 +469,7 @@ def test_it_says_what_is_missing_and_refuses_what_makes_no_sense():
         Election(sim, seed=2)
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(6))
 def test_a_random_run(seed):

@@ -90,6 +90,7 @@ def test_the_buttons_of_a_failover_keep_their_places(show):
     assert kill.bounding_box() == before
 
 
+@pytest.mark.sample(every=5)
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("program", "argument", "words", "label"),
@@ -194,6 +195,7 @@ def test_a_view_shows_a_readers_run_and_never_plays_it(monkeypatch, view, seed):
     assert shown.sim is sim and (sim.now, len(sim.trace), len(sim._recording.calls)) == before
 
 
+@pytest.mark.sample(every=6)
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", [*range(9), 289])
 def test_a_random_run(seed):

@@ -218,6 +218,7 @@ def test_a_large_run_is_counted_whole_and_drawn_in_part():
     assert len(json.dumps(view.scene)) < 30_000 and labels_of(view)
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.slow
 @on_both
 @pytest.mark.parametrize("seed", range(6))
@@ -283,6 +284,7 @@ def failover(fault, partitions=1, count=1):
     return sim
 
 
+@pytest.mark.sample(every=4)
 @pytest.mark.slow
 @pytest.mark.parametrize("partitions", [1, 3])
 @pytest.mark.parametrize("fault", ["kill", "pause", "cut", "close", "reassign"])

@@ -60,6 +60,7 @@ def messages(trace, kind, name):
     return [event for event in trace.of(kind) if type(event.what.body).__name__ == name]
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.slow
 @on_both
 def test_groups_tells_what_the_members_have_sent_and_received(kafka):
@@ -123,6 +124,7 @@ def test_each_scene_begins_as_the_one_before_it_has_ended(kafka):
         assert owners.setdefault(count + (1 if "join" in scene else -1), last) == last
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("is_live", [True, False])
 def test_a_reader_adds_stops_and_kills_consumers(show, is_live):
@@ -139,8 +141,7 @@ def test_a_reader_adds_stops_and_kills_consumers(show, is_live):
     says(page, "B was killed")
 
 
-@pytest.mark.sample(every=4)
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("width", [300, 370, 520, 840])
 def test_each_button_starts_the_story_again_at_its_end_and_keeps_its_place(show, width):
     page = show(Groups(), is_live=False)
@@ -166,6 +167,7 @@ def test_each_button_starts_the_story_again_at_its_end_and_keeps_its_place(show,
         says(page, "C joined")
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.slow
 @on_both
 def test_the_clock_begins_when_the_group_has_formed(kafka):
@@ -177,6 +179,7 @@ def test_the_clock_begins_when_the_group_has_formed(kafka):
         assert times["rebalances"] and view.costs["eager"].unread_s <= unread_us / 1e6 + 0.1
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.slow
 @on_both
 def test_only_a_killed_owner_leaves_a_record_to_be_read_twice(kafka):
@@ -203,6 +206,7 @@ def test_only_the_eager_protocol_stops_everybody_for_a_join(name):
     assert f" · {name}" in str(labels_of(view))
 
 
+@pytest.mark.sample(every=4)
 @each_protocol
 @pytest.mark.parametrize(
     ("what", "words"),
@@ -322,6 +326,7 @@ def test_it_says_what_is_missing():
     assert "Give a consumer a group_id" in Groups(shop()[0]).text()
 
 
+@pytest.mark.sample(every=6)
 @pytest.mark.slow
 @pytest.mark.parametrize("name", [*PROTOCOLS, "tiny broker"])
 @pytest.mark.parametrize("seed", range(2))
@@ -525,6 +530,7 @@ asyncio.run(main())
 }
 
 
+@pytest.mark.sample(every=4)
 @pytest.mark.slow
 @on_both
 @pytest.mark.parametrize("library", LEAVERS)

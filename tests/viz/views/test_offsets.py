@@ -73,7 +73,7 @@ def log_in(trace):
     return [record.value.decode() for record in records_in(data)], positions
 
 
-@pytest.mark.sample(where=lambda seed: seed == 1)
+@pytest.mark.sample(where=lambda seed: seed == 1, every=2)
 @pytest.mark.slow
 @on_both
 @pytest.mark.parametrize("seed", [1, 2, 3])
@@ -379,6 +379,7 @@ def test_a_large_run_has_a_small_picture():
     assert len(json.dumps(view.film)) < 30_000 and "meals-11" in labels_of(view)
 
 
+@pytest.mark.sample(every=4)
 @pytest.mark.slow
 @on_both
 @pytest.mark.parametrize("seed", range(4))

@@ -30,7 +30,7 @@ def marks_of(page):
     return [(box["x"] + box["width"] / 2, box["y"] + box["height"] / 2) for box in boxes]
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.sample(every=4)
 @each_view
 def test_dragging_to_each_mark_shows_its_caption(show, view):
     widget = view(shared_run())
@@ -49,6 +49,7 @@ def test_dragging_to_each_mark_shows_its_caption(show, view):
     page.mouse.up()
 
 
+@pytest.mark.release
 def test_a_moment_looks_the_same_from_both_sides_and_play_continues_from_it(show):
     page = show(viz.Groups(), is_live=False)
     page.evaluate(STOP_CLOCK)

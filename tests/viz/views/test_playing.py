@@ -47,7 +47,7 @@ def test_a_click_keeps_its_first_sentence_until_the_outcome(show, view, button, 
     assert len(set(said)) == 2 and first in said[0] and outcome in said[-1]
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(every=9)
 @each_view
 def test_no_control_moves(show, view):
     page, draw = show(view()), random.Random(7)

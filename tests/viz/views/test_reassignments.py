@@ -57,6 +57,7 @@ def assert_is_healthy(view, width=810):
                 assert "lost" not in f"{shape.get('stroke')}{shape.get('fill')}", (sentence, shape)
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize(
     ("replicas", "target", "words"),
     [
@@ -94,6 +95,7 @@ def test_failover_tells_a_handover_from_a_failure():
     assert not Overview(sim).scene["faults"]
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(2))
 def test_no_moment_of_a_move_looks_like_a_failure(seed):
@@ -265,6 +267,7 @@ def test_the_instruments_tell_a_whole_move_without_a_failure():
             assert not red_texts(Theatre(sim, at_ms=time // 1_000 + 1).svg()), text
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.slow
 @pytest.mark.parametrize("is_replaced", [False, True])
 @pytest.mark.parametrize("behind", [2, 3], ids=["old", "new"])

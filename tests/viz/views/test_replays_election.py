@@ -86,6 +86,7 @@ def roles_in(sim, role):
     return [each for each in sim.trace.of("quorum_role") if each.what["role"] == role]
 
 
+@pytest.mark.sample(every=7)
 @pytest.mark.slow
 @pytest.mark.parametrize("controllers", [3, 5])
 @pytest.mark.parametrize("seed", range(8))
@@ -101,6 +102,7 @@ def test_the_deciding_vote_has_a_step_of_its_own(seed, controllers):
     assert "leader" not in step["labels"] and len(frames_of(view, every_ms=1_000)) <= 31
 
 
+@pytest.mark.sample(every=8)
 @pytest.mark.slow
 @pytest.mark.parametrize("controllers", [3, 5])
 @pytest.mark.parametrize("seed", range(8))

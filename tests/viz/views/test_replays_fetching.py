@@ -92,7 +92,7 @@ def responses_in(sim):
         yield event.time, sum(len(records_of(result.records)) for result in results)
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(every=9)
 @pytest.mark.parametrize("seed", range(12))
 def test_records_enter_and_return_in_the_order_of_the_trace(seed):
     sim = random_shop(seed)
@@ -112,7 +112,7 @@ def test_records_enter_and_return_in_the_order_of_the_trace(seed):
         assert len(on_the_way) <= 1
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(every=9)
 @pytest.mark.parametrize("seed", range(12))
 def test_the_dots_in_the_consumer_are_the_records_that_poll_has_not_returned(seed):
     sim = random_shop(seed)
@@ -250,7 +250,7 @@ def test_the_records_of_a_fetch_are_not_called_those_of_the_log():
     assert sentence == "The fetch finds enough bytes, and returns 3 records at once."
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(every=9)
 @pytest.mark.parametrize("seed", range(24))
 def test_the_polls_and_the_limits_are_those_of_the_program(seed):
     random = Random(seed)

@@ -113,6 +113,7 @@ def random_group(seed):
 SEEDS = [*range(4), *(pytest.param(seed, marks=pytest.mark.release) for seed in range(4, 12))]
 
 
+@pytest.mark.sample(every=4)
 @pytest.mark.parametrize("seed", SEEDS)
 def test_the_logs_follow_the_clock_and_each_label_agrees_with_its_flag(seed):
     sim, view = random_group(seed)
@@ -159,6 +160,7 @@ LABELS = """({ frames }) => frames.map(labels => labels.map(({ text, x, y, ...lo
 }))"""
 
 
+@pytest.mark.sample(every=4)
 @pytest.mark.parametrize("width", [300, 810])
 @pytest.mark.parametrize("seed", SEEDS)
 def test_no_labels_overlap_between_the_steps(seed, width):
@@ -254,6 +256,7 @@ def kinds_of(view):
     return [step["kind"] for step in told_in(view)]
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize("scene", ["kill B", "kill C", "kill D"])
 def test_each_built_in_kill_is_told_up_to_the_takeover(scene):
     view = Groups()
@@ -444,6 +447,7 @@ def test_a_storm_is_told_once():
     assert len(frames_of(view)) / 4 <= 30.25
 
 
+@pytest.mark.release
 def test_the_bars_of_a_large_run_grow():
     sim = selling(3, 5, most=3_000)
     _, bob = Cook(sim, "Ann"), Cook(sim, "Bob")

@@ -67,6 +67,7 @@ def pointers_in(frame):
         yield lane["text"], int(label["text"].split()[2]), nearest
 
 
+@pytest.mark.sample(every=5)
 @pytest.mark.parametrize(
     "seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 8))]
 )

@@ -62,6 +62,7 @@ def random_faults(seed):
     return sim, brokers
 
 
+@pytest.mark.sample(every=4)
 @either_view
 @pytest.mark.parametrize("seed", range(8))
 def test_logs_timers_and_the_high_watermark_agree_with_the_trace_in_every_frame(view, seed):

@@ -86,6 +86,7 @@ def random_run(seed):
     return sim
 
 
+@pytest.mark.sample(every=5)
 @pytest.mark.parametrize("seed", range(12))
 def test_the_frames_of_a_random_run_are_whole(seed):
     view = Segments(random_run(seed))
@@ -101,6 +102,7 @@ def test_the_frames_of_a_random_run_are_whole(seed):
             assert overlap(a, b) <= 1, frame["sentence"]
 
 
+@pytest.mark.sample(every=4)
 @pytest.mark.parametrize("seed", range(12))
 def test_events_are_told_in_the_order_of_the_trace(seed):
     sim = random_run(seed)
@@ -120,6 +122,7 @@ def test_events_are_told_in_the_order_of_the_trace(seed):
             assert any(event.kind == kind and event.time == time for event in events), sentence
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize("seed", range(4))
 def test_batches_arrive_in_order_and_the_age_follows_the_clock(seed):
     random = Random(seed)
@@ -276,6 +279,7 @@ MANY_FILES = {
 }
 
 
+@pytest.mark.sample(every=4)
 @pytest.mark.parametrize("name", MANY_FILES)
 def test_the_file_that_receives_batches_always_has_a_row(name):
     sim, _ = shop(pause_ms=1_000, value=b"tea", **MANY_FILES[name])

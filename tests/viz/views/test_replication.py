@@ -23,6 +23,7 @@ from .replicated import events
 either_kafka = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.slow
 @either_kafka
 def test_the_times_of_replication_are_those_of_the_trace(kafka):
@@ -76,6 +77,7 @@ def test_a_reader_sends_and_slows_a_follower(show):
     says(page, view.text())
 
 
+@pytest.mark.sample(every=5)
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("program", "arguments", "words", "label"),
@@ -168,6 +170,7 @@ def test_a_large_run_is_shown_to_scale():
     assert Replication(sim, partition=7).settings == "orders-7, acks = all"
 
 
+@pytest.mark.sample(every=8)
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", [*range(10, 18), 211])
 def test_a_random_run(seed):

@@ -29,6 +29,7 @@ def labels_of(view):
     return steps_of(view)[-1]["labels"]
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.slow
 @on_both
 def test_segments_tells_the_appends_and_rolls_of_the_trace(kafka):
@@ -188,6 +189,7 @@ def test_a_large_run_has_a_small_picture():
     assert labels_of(view)
 
 
+@pytest.mark.sample(every=5)
 @pytest.mark.slow
 @on_both
 @pytest.mark.parametrize("seed", range(4))

@@ -13,6 +13,7 @@ from minikafka.viz import Batching, Fetching
 each_view = pytest.mark.parametrize("kind", [Batching, Fetching])
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.slow
 @each_view
 @pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])

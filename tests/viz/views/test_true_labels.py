@@ -209,6 +209,7 @@ def check_groups(story):
     assert ("An administrator reset" in frames[-1]["sentence"]) == bool(story.resets)
 
 
+@pytest.mark.sample(every=5)
 @pytest.mark.slow
 @pytest.mark.search("seed", range(6))
 def test_the_labels_of_consumers_are_true(seed, tmp_path):

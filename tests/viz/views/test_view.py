@@ -160,6 +160,7 @@ def test_a_saved_view_of_your_own_run_keeps_its_title():
     assert not re.search("<(i|img src=x)>", saved["text/html"])
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.slow
 @each_view
 def test_a_host_that_reads_each_new_widget_hears_only_of_the_view(view, monkeypatch):

@@ -94,7 +94,7 @@ def widgets_in(chapter: str, patch: pytest.MonkeyPatch) -> Iterator[Any]:
             names[name].close()
 
 
-@pytest.mark.sample(where=lambda chapter: chapter[:2] in ("00", "10"))
+@pytest.mark.sample(where=lambda chapter: chapter[:2] in ("00", "10"), every=2)
 @pytest.mark.parametrize("chapter", CHAPTERS)
 def test_a_widget_of_the_course_fits_with_four_controls(
     browser: Any, chapter: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -133,6 +133,7 @@ def test_a_question_hides_nothing(
     opened.close()
 
 
+@pytest.mark.release
 def test_the_opening_counts_orders_in_plain_words(browser: Any, tmp_path: Path) -> None:
     acts = ["5 s: kill broker-3"]
     theatre = viz.Theatre("kafka_failover", acts=acts, at_ms=11_700, view="plain", title="Lost?")
@@ -159,6 +160,7 @@ def test_the_opening_counts_orders_in_plain_words(browser: Any, tmp_path: Path) 
     opened.close()
 
 
+@pytest.mark.release
 def test_an_election_has_one_name_for_each_node(browser: Any, tmp_path: Path) -> None:
     theatre = viz.Theatre(
         "failover", acts=["5 s: kill node-1"], view="raft", title="Votes", network=DISTANT

@@ -100,6 +100,7 @@ def test_too_many_arrivals_are_refused() -> None:
         Microscope({}, arrivals=Arrivals(per_ms=100, window_ms=10_000))
 
 
+@pytest.mark.sample(every=5)
 @pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name in WIDGETS if " " not in name])
 def test_without_quickjs_only_the_still_picture_is_missing(

@@ -234,6 +234,7 @@ def test_calls_that_take_turns_keep_their_numbers_and_places(capsys):
     assert len(set(origins)) == len(dict(origins)) < len(origins)
 
 
+@pytest.mark.release
 def test_endless_printing_is_cut(capsys):
     verdict = run_cell(cell("Log.read", "while True: print('tea' * 400)"))
     assert len(capsys.readouterr().out) < 12_000 and len(verdict.printed) < 600_000
@@ -251,6 +252,7 @@ def test_a_forgotten_return_is_named():
     assert "ends without a `return`" in run_cell(cell("Producer.seal", code=code)).why
 
 
+@pytest.mark.sample(every=4)
 @pytest.mark.parametrize(
     ("name", "right", "wrong", "named"),
     [
@@ -273,6 +275,7 @@ def test_a_right_unit_is_not_blamed():
     assert "it must join" in why and "unit" not in why
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize(
     ("name", "right", "wrong"),
     [

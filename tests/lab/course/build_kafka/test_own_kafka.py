@@ -151,6 +151,7 @@ def test_an_export_keeps_edits(tmp_path, capsys):
     assert raft.stat().st_size > 99 and b"start_of" in segments.read_bytes()
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("folder", ["alice", "alice-smith v1.2"])
 def test_an_instructor_grades_a_folder(tmp_path, folder):

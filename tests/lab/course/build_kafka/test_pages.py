@@ -80,6 +80,7 @@ def test_a_task_offers_real_names_and_keeps_its_hard_case_for_later(exercise):
     assert names and names <= {*re.findall(r"\w+", " ".join(OURS.values()))}
 
 
+@pytest.mark.sample(every=8)
 @pytest.mark.slow
 @each_task
 def test_the_obvious_version_fails_in_the_words_that_the_page_quotes(exercise):

@@ -46,6 +46,7 @@ def cells_with(words, lesson):
     return [text for text in cells_of(lesson)[1] if words in text]
 
 
+@pytest.mark.sample(every=8)
 @pytest.mark.parametrize("file", ["", "other_answers.py"], ids=["folded", "other"])
 @pytest.mark.parametrize("lesson", POINTS)
 def test_the_learners_functions_end_the_trouble(lesson, file, capsys):

@@ -89,6 +89,7 @@ def answers_in(file):
     return {name: dedent("\n".join(lines[start:end])) for name, (start, end) in places.items()}
 
 
+@pytest.mark.sample(every=2)
 @each_function
 def test_another_answer_is_accepted(name):
     answer = answers_in("other_answers.py")[name]
@@ -119,6 +120,7 @@ def test_our_function_and_other_answers_are_accepted(name):
         assert verdict.is_accepted, verdict.why
 
 
+@pytest.mark.sample(every=8)
 @pytest.mark.parametrize("name", TASKS.values())
 def test_mistakes_are_refused(name):
     assert len(MISTAKES[name]) >= 3
@@ -144,6 +146,7 @@ def test_a_mistake_that_rarely_shows_is_refused(name, right, wrong):
     assert not verdict_of(name, our_code(name).replace(right, wrong)).is_accepted
 
 
+@pytest.mark.sample(every=8)
 @pytest.mark.parametrize("name", [name for name in TASKS.values() if stages_of(name)])
 def test_each_stage_can_hold_without_the_later_ones(name):
     code = answer_of(name)
@@ -155,6 +158,7 @@ def test_each_stage_can_hold_without_the_later_ones(name):
         assert why.count("✓ Stage") == missing - 1 and f"→ Stage {missing} is next" in why, why
 
 
+@pytest.mark.sample(every=4)
 @pytest.mark.parametrize("name", [name for name in TASKS.values() if stages_of(name)])
 def test_the_simplest_version_passes_stage_1_and_an_idle_one_does_not(name):
     verdict = verdict_of(name, SIMPLEST[name].strip())

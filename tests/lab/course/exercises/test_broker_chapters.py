@@ -86,6 +86,7 @@ def test_the_corrupt_bytes_of_chapter_03() -> None:
     assert variables("03")["broker"].ask(frame[:4] + b"\1" + frame[5:]).closed
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("chapter", "function", "value", "words"),
@@ -116,6 +117,7 @@ def test_a_control_does_what_the_text_says(
     assert words in variables(chapter)[function](value).text()
 
 
+@pytest.mark.sample(every=4)
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("chapter", "title", "old", "new", "words"),

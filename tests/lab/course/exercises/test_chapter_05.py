@@ -50,6 +50,7 @@ def one_partition(consumer: Consumer) -> list[Any]:
     return found
 
 
+@pytest.mark.sample(every=5)
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("answer", "hint"),

@@ -31,6 +31,7 @@ async def bill(app, steps, has_stable_id=True, **configs):
                     await (producer.commit_transaction if step == "end" else consumer.commit)()
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "words"),
@@ -49,6 +50,7 @@ def test_a_billing_program(options, words):
     assert words in verdict.why and verdict.is_accepted == words.endswith("once")
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("key", "commits_first", "words"),

@@ -50,6 +50,7 @@ def test_the_file_has_the_code_of_the_chapter():
     assert "minikafka" not in SERVICE.read_text(encoding="utf-8")
 
 
+@pytest.mark.release
 def test_a_readers_changes_to_the_service_stay_until_a_reset(copied):
     (copied / SERVICE.name).write_text("mine")
     assert copy_chapters(copied.parent) == []
@@ -204,6 +205,7 @@ async def backwards(records, producer):
     await gathers(records[::-1], producer)
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize(
     ("exercise", "answer", "words"),
     [
@@ -324,7 +326,7 @@ async def sends_again(db, servers, topic="orders"):
             await consumer.commit({TopicPartition(record.topic, 0): record.offset + 1})
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.release
 @pytest.mark.parametrize("topic", ["orders", "dead-letters"])
 def test_a_commit_is_named_after_its_record_although_the_service_sends_orders_again(topic):
     steps = run(partial(sends_again, topic=topic), outage=True).steps

@@ -140,6 +140,7 @@ STEPS = {
 """The leader and the replicas of each partition after each of the chapter's steps."""
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize("last", STEPS)
 def test_each_step_ends_as_the_text_says_and_billing_reads_every_order(last):
     names = variables("22")

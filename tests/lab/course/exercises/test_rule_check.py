@@ -156,6 +156,7 @@ def test_right_rules_pass_however_they_are_written(exercise):
     assert exercise in progress.done().exercises
 
 
+@pytest.mark.sample(every=8)
 @pytest.mark.slow
 @pytest.mark.parametrize(("exercise", "rule", "words"), WRONG)
 def test_a_typical_mistake_gets_its_story(exercise, rule, words):
@@ -167,6 +168,7 @@ def test_a_typical_mistake_gets_its_story(exercise, rule, words):
 VIEWS = {"06.1": "Replication", "07.1": "Election", "08.3": "Failover"}
 
 
+@pytest.mark.sample(every=8)
 @pytest.mark.slow
 @pytest.mark.parametrize(("exercise", "rule"), [it[:2] for it in WRONG if it[0] in VIEWS])
 def test_a_harm_to_a_cluster_is_drawn_with_the_view_of_its_chapter(exercise, rule):

@@ -40,6 +40,7 @@ def shop(sim, mistake, copies=1):
     sim.run(6_000)
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("workers", [1, 2])
 def test_the_table_the_figure_and_the_rows_lead_with_a_failure(workers):
@@ -282,6 +283,7 @@ def story(sim, size): sim.broker(); sim.process(parent); sim.run(99)
 """
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("has_source", [True, False])
 def test_workers_report_a_failure_in_a_cell_as_this_process_does(monkeypatch, has_source):

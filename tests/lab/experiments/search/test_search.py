@@ -333,7 +333,7 @@ def test_a_sweep_times_each_record_and_counts_the_harm(cell, found):
     assert row["lost"] > 0 and row["unavailable_s"] > 0
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_our_workers_give_the_same_results_and_end(cell, rows, found, caplog):
     import psutil
 

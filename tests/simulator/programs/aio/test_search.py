@@ -53,7 +53,9 @@ def test_twenty_seeds_find_the_window(library, version):
     assert f"AssertionError: {found.harm.brief}" in failed.stderr
 
 
-@pytest.mark.sample(where=lambda seeds, version: len(seeds) == 2 and version == "transactional")
+@pytest.mark.sample(
+    where=lambda seeds, version: len(seeds) == 2 and version == "transactional", every=3
+)
 @each_library
 @pytest.mark.parametrize("version", ["idempotent", "transactional"])
 @pytest.mark.search("seeds", [range(2), range(2, 12)])
@@ -74,7 +76,7 @@ def test_nothing_is_repeated_after_a_former_leader_has_reset_aiokafkas_offset():
     assert [each[-1]["repeated"] for each in trace.of("work_counted")] == [0]
 
 
-@pytest.mark.sample(where=lambda library: library == "aiokafka")
+@pytest.mark.release
 @pytest.mark.parametrize("library", ["aiokafka", "FastStream"])
 def test_another_process_gives_the_same_trace(library):
     code = f"""if True:
@@ -99,6 +101,7 @@ def backlog(sim):
     count_work(sim, [b"tea"], billed)
 
 
+@pytest.mark.release
 def test_the_window_is_found_if_all_records_arrive_early():
     found = search(backlog, seeds=[3], workers=1)
     assert found and found.harm.kind == "repeated work", found

@@ -159,7 +159,7 @@ def shop(sim, service, brokers, flush_after=1):
     count_work(sim, orders, db)
 
 
-@pytest.mark.sample(where=lambda service, brokers: (service, brokers) == (commits_automatically, 1))
+@pytest.mark.release
 @pytest.mark.parametrize("brokers", [1, 3])
 @pytest.mark.parametrize("service", WRONG)
 def test_twenty_seeds_find_the_harm(service, brokers):

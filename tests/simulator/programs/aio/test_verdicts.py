@@ -169,7 +169,7 @@ def stale_leader(sim):
     count_work(sim, [b"tea"], db)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_stale_metadata_is_named_as_the_cause_of_late_work():
     found = judge(stale_leader)
     assert not found and "over 90 s late" in repr(found) and "metadata_max_age_ms" in repr(found)

@@ -29,6 +29,7 @@ def killed(run, ledger, text, step):
     return process
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("ledger", "text", "steps"),

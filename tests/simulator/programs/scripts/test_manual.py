@@ -54,6 +54,7 @@ def output_of(tmp_path):
     return run
 
 
+@pytest.mark.release
 def test_the_first_test_prints_what_the_page_shows(output_of):
     [shown] = re.findall(r"```text\n(.*?)```", PAGE, re.DOTALL)
     output = output_of("test_consumer.py")

@@ -17,7 +17,7 @@ from .services import ORDERS, billing, written
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.sample(where=lambda name: name in ("commit_first", "work_first"))
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("name", "kind", "words"),
     [

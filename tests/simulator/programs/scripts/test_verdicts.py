@@ -105,6 +105,7 @@ def test_a_right_script_passes_and_the_verdict_lists_what_was_tried(shop):
     assert "After SIGTERM, shop-1 ended with AttributeError" in found.tried
 
 
+@pytest.mark.release
 def test_a_script_that_assigns_its_partition_gets_only_that(shop):
     assign = "from kafka import TopicPartition\nconsumer.assign([TopicPartition('orders', 0)])"
     text = HEAD.replace('"orders", ', "") + assign + SCRIPTS["idempotent"]
@@ -112,7 +113,7 @@ def test_a_script_that_assigns_its_partition_gets_only_that(shop):
     assert not found and "one partition, because no group assigns" in found.tried, found
 
 
-@pytest.mark.sample(where=lambda add, first: (add, first) == ("add", 0))
+@pytest.mark.release
 @pytest.mark.parametrize("add", ["add", "add_once"])
 @pytest.mark.parametrize("first", [0, 1])
 def test_a_story_that_counts_offsets_fails_with_three_partitions(shop, add, first):
@@ -123,6 +124,7 @@ def test_a_story_that_counts_offsets_fails_with_three_partitions(shop, add, firs
     assert found.acts == WIDE and "relies on unique offsets" in str(found)
 
 
+@pytest.mark.release
 def test_the_checks_after_feed_also_count_with_three_partitions(shop):
     def in_order(billed):
         assert billed == ORDERS, "another order"
@@ -180,6 +182,7 @@ except ZeroDivisionError: time.sleep(9999)"""
     assert found.harm.words.endswith("fails with SystemExit: 1")
 
 
+@pytest.mark.release
 def test_three_partitions_are_not_claimed_if_they_were_not_tried(shop):
     [path] = shop(RIGHT)["command"]
 
@@ -199,7 +202,7 @@ def test_three_partitions_are_not_claimed_if_they_were_not_tried(shop):
     assert "kill with three" not in found.tried, found
 
 
-@pytest.mark.sample(where=lambda ending: ending in ("sys.exit(1)", "os._exit(1)"))
+@pytest.mark.sample(where=lambda ending: ending in ("sys.exit(1)", "os._exit(1)"), every=4)
 @pytest.mark.parametrize(
     "ending",
     [
@@ -237,6 +240,7 @@ def test_an_error_in_the_encoding_names_the_file(tmp_path, head):
         mk.script(tmp_path / "shop.py")
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize("how", ["-m", "launcher", "pip install ."])
 def test_the_users_installed_package_begins_afresh(shop, install, how):
     install("acme/__init__.py", "starts = []")
@@ -257,6 +261,7 @@ def test_the_users_installed_package_begins_afresh(shop, install, how):
     assert sys.modules["acme"].starts == ["the test"]
 
 
+@pytest.mark.release
 def test_a_stand_in_can_raise_an_error_of_the_installed_package_in_a_worker(shop, install):
     install("acme.py", "import kafka\nclass Repeat(Exception): pass")
     [path] = shop("import acme, ledger\ntry: ledger.add()\nexcept acme.Repeat: pass")["command"]
@@ -276,6 +281,7 @@ def test_a_missing_module_is_named():
         mk.script("-m", "acme")
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize(
     "start",
     [
@@ -326,7 +332,7 @@ for record in consumer:
 """
 
 
-@pytest.mark.sample(where=lambda line: line.startswith("assert"))
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("line", "kind"),
     [
@@ -345,7 +351,7 @@ def test_harm_from_three_partitions_alone_is_found_with_any_seed(shop, line, kin
     assert judge(billing, settings, seed=found.seed, acts=found.acts).harm == found.harm
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.release
 @pytest.mark.parametrize("field", ["value", "offset"])
 def test_a_stand_in_that_raises_with_three_partitions_is_a_finding(shop, field):
     [path] = shop(with_line(f"ledger.check(int(record.{field}), record.value)"))["command"]
@@ -372,7 +378,7 @@ def test_copying_the_partition_to_a_topic_that_has_only_one_is_a_finding(shop):
     assert "Unrecognized partition" in found.harm.words and found.acts == WIDE, found
 
 
-@pytest.mark.sample(where=lambda handler: handler != "signal.SIG_IGN")
+@pytest.mark.release
 @pytest.mark.parametrize("handler", ["lambda *_: None", "signal.SIG_IGN", "lambda *_: sys.exit()"])
 def test_a_short_verdict_names_a_script_that_outlasts_its_grace_period(shop, handler):
     settings = shop(f"import signal\nsignal.signal(signal.SIGTERM, {handler}){RIGHT}")
@@ -409,6 +415,7 @@ async def main(awaits):
 """
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize(
     ("line", "subject"),
     [
