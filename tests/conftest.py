@@ -49,7 +49,12 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 if sys.platform != "win32" and signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:
     signal.signal(signal.SIGHUP, lambda number, frame: None)
 
-SLOW_TO_START = "tests/engine/broker/", "tests/browser/", "tests/interop/", "tests/engine/security/"
+SLOW_TO_START = "tests/engine/broker/", "tests/interop/", "tests/engine/security/"
+ONE_BY_ONE = (
+    "tests/release/",
+    "tests/browser/test_first_click.py::test_every_chapter",
+    "tests/notebooks/test_second_run.py",
+)
 
 SHARED = {
     "connections_max_idle_ms": "86400000",  # other tests may run for long in between
@@ -122,16 +127,19 @@ def pytest_itemcollected(item: pytest.Item) -> None:
 def pytest_xdist_make_scheduler(config: pytest.Config, log: object) -> object:
     """With `--dist loadfile`, a folder whose servers are slow to start stays with one worker.
 
-    The long tests of tests/release are shared out one by one.
+    Long tests that share nothing are handed out one by one.
     """
     from xdist.scheduler import LoadFileScheduling
 
+    # A part of the release suite may consist mostly of one such folder.
+    folders = () if config.getoption("part", None) else SLOW_TO_START
+
     class ByFolder(LoadFileScheduling):
         def _split_scope(self, nodeid: str) -> str:
-            file = super()._split_scope(nodeid)
-            if file.startswith("tests/release/"):
+            if nodeid.startswith(ONE_BY_ONE):
                 return nodeid
-            return next((each for each in SLOW_TO_START if file.startswith(each)), file)
+            file = super()._split_scope(nodeid)
+            return next((each for each in folders if file.startswith(each)), file)
 
     return ByFolder(config, log) if config.getoption("dist") == "loadfile" else None
 

@@ -30,8 +30,11 @@ PARTS = {
         lab/* notebooks/* release/test_chapter_programs.py release/test_class.py
         release/test_own_kafka.py release/test_questions.py release/test_scaling_out.py
     """,
-    "browser": "browser/*",
-    "widgets": "viz/*",
+    "site": """
+        browser/test_firefox.py browser/test_first_click.py browser/test_site.py
+        browser/test_workshop.py
+    """,
+    "widgets": "browser/* viz/*",
     "project": "*",
 }
 """The patterns are relative to tests/."""

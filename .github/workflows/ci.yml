@@ -20,7 +20,7 @@ jobs:
       matrix:
         lane: [quick, deterministic, real-time]
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 45
     container:
       # Debian 12 as root, with git, make and the Python of .python-version.
       image: python:3.14-bookworm

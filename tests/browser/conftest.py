@@ -10,6 +10,7 @@ from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import pytest
+from filelock import FileLock
 
 from bench.chromium import executable
 from bench.lab import jupyterlab
@@ -59,8 +60,14 @@ def folder(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFact
     visits = [test for test in tests if hasattr(test.module, "BUILT_PAGES")]
     pages = {page for test in visits for page in test.module.BUILT_PAGES}
     is_whole = any(test.get_closest_marker("release") for test in visits)
-    folder = tmp_path_factory.mktemp("site") / "minikafka"
-    build(folder, None if is_whole else pages)
+    run = tmp_path_factory.getbasetemp()
+    if hasattr(request.config, "workerinput"):
+        run = run.parent  # the workers of a run share one build
+    folder, built = run / "site/minikafka", run / "site/built"
+    with FileLock(run / "site.lock"):
+        if not built.exists():
+            build(folder, None if is_whole else pages)
+            built.touch()
     return folder
 
 

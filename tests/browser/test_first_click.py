@@ -11,7 +11,7 @@ pytestmark = pytest.mark.skipif(not shutil.which("npm"), reason="needs npm to do
 
 GAME, PRODUCER, GROUPS = "00_the_whole_game.html", "04_the_producer.html", "09_groups.html"
 SERVICE = "15_a_service_that_survives.html"
-BUILT_PAGES = [GAME, PRODUCER, GROUPS, SERVICE]
+BUILT_PAGES = [GAME]  # the tests of other chapters are in the release suite
 STATUSES = "cells => cells.map(cell => cell.dataset.status ?? '')"
 
 
@@ -175,6 +175,7 @@ def test_run_first_runs_the_cells_above(open_page):
     assert cell.locator(".outputs").inner_text() == "'shop'"
 
 
+@pytest.mark.release
 def test_a_control_that_gets_no_answer_returns_to_its_picture(open_page, folder):
     page = open_page(GROUPS, folder.as_uri())
     menu = page.locator(".mk-live select")
@@ -210,6 +211,7 @@ def test_a_page_has_two_widths_on_one_axis_and_the_menu_shows_it(open_page, name
         assert 50 < page.locator("#mk-menu [aria-current]").bounding_box()["y"] < 600
 
 
+@pytest.mark.release
 def test_a_still_can_be_read_on_a_phone(open_page):
     page = open_page(SERVICE)
     page.set_viewport_size({"width": 390, "height": 800})
