@@ -123,6 +123,7 @@ def test_the_records_are_debeziums(settings, both):
         assert list(map(shared, ours[topic])) == list(map(shared, theirs[topic])), topic
 
 
+@pytest.mark.real_time
 @pytest.mark.release
 def test_the_documented_differences(both):
     tables = """CREATE TABLE t (id int PRIMARY KEY, at timestamp(3), list int[], span interval,

@@ -403,6 +403,7 @@ def test_a_real_time_cell_keeps_its_output_until_code_with_sockets_changes(chang
     assert notebook.cells[3].outputs[0].text == ("20001" if is_kept else "20002")
 
 
+@pytest.mark.real_time
 @pytest.mark.release
 def test_a_second_build_gives_the_same_file() -> None:
     """One notebook is enough, because nbval compares the outputs of all of them."""

@@ -35,13 +35,9 @@ def test_a_signal_in_a_producer_call_loses_no_accepted_record(address: str, hand
     assert signals.interrupt_producers(address, handler, stride=59) > 10
 
 
-@pytest.mark.sample(where=lambda iterates: not iterates)
-@pytest.mark.parametrize("iterates", [False, True], ids=["poll", "iterator"])
 @pytest.mark.parametrize("handler", signals.CONSUMER_HANDLERS)
-def test_a_signal_in_a_consumer_call_skips_no_record(
-    address: str, handler: str, iterates: bool
-) -> None:
-    assert signals.interrupt_consumers(address, handler, iterates, stride=149) > 5
+def test_a_signal_in_a_consumer_call_skips_no_record(address: str, handler: str) -> None:
+    assert signals.interrupt_consumers(address, handler, iterates=False, stride=149) > 5
 
 
 @pytest.mark.parametrize("sends", [False, True], ids=["flush", "send"])

@@ -64,6 +64,7 @@ def test_one_function_runs_on_sockets_and_in_the_simulator(address):
     assert not threads_of("copy_once")
 
 
+@pytest.mark.real_time
 @pytest.mark.release
 def test_it_runs_against_apache_kafka(judge):
     assert mk.run(copy_once, judge.peers["kafka"].address) == ([0, 1, 2, 3, 4, 5], [3, 3])

@@ -89,6 +89,7 @@ def test_a_real_client_survives_the_learners_leader(capfd):
     assert "Producer.send" not in printed and not errors
 
 
+@pytest.mark.real_time
 @pytest.mark.release
 def test_it_also_survives_beside_a_busy_process():
     with real_process(exec, "while True: pass"):
