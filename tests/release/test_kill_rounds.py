@@ -35,6 +35,8 @@ class Clients:
         self.history, self.lock = ClientHistory(), Lock()
         self.stop_writing, self.stop_reading = Event(), Event()
         self.failures = []
+        self.without_offset = []
+        """librdkafka takes the response to a later batch as the acknowledgement of earlier ones."""
 
     def write(self):
         # The records of a long outage would otherwise make a batch that no segment can hold.
@@ -45,8 +47,11 @@ class Clients:
                 self.failures.append(error)
                 return
             with self.lock:
-                tp = TOPIC, message.partition()
-                self.history.acknowledge(tp, message.offset(), (message.key(), message.value()))
+                tp, record = (TOPIC, message.partition()), (message.key(), message.value())
+                if message.offset() is None:
+                    self.without_offset.append((tp, record))
+                else:
+                    self.history.acknowledge(tp, message.offset(), record)
 
         number = 0
         while not self.stop_writing.wait(0.005):
@@ -83,6 +88,13 @@ class Clients:
                 if each.error is None and each.offset >= 0:
                     with self.lock:
                         self.history.commit((TOPIC, each.partition), each.offset)
+
+    def check(self):
+        """Call this when the history has the replicas' logs."""
+        assert list(self.history.anomalies())[:10] == []
+        assert self.failures == []
+        for tp, record in self.without_offset:
+            assert all(record in log.values() for log in self.history.replicas[tp].values())
 
 
 def operate(admin, random):
@@ -201,5 +213,4 @@ def test_nothing_is_lost(seeds, tmp_path):
                 }
         admin.close()
     print(f"{count()} records acknowledged, operator actions: {dict(done)}")
-    assert list(history.anomalies())[:10] == []
-    assert clients.failures == []
+    clients.check()

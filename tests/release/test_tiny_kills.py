@@ -66,5 +66,4 @@ def test_nothing_is_lost_or_repeated(seeds, tmp_path):
             records = {it.offset: (it.key, it.value) for it in records_in(file.read_bytes())}
             history.replicas[tp][f"broker-{number}"] = records
     print(f"{sum(ends().values())} records acknowledged")
-    assert list(history.anomalies())[:10] == []
-    assert clients.failures == []
+    clients.check()
