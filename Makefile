@@ -128,14 +128,15 @@ test-all: ready
 	$(REAL_TIME) $(TESTS) $(ARGS); codes+=$$?; \
 	[[ $$codes == [05][05][05] && $$codes != 555 ]]
 
-# Each part runs even if another has failed. A skipped test fails.
+# Each part runs even if another has failed. A skipped test fails. A long test needs the longer
+# timeout while it has the lower priority.
 test-release: export MINIKAFKA_NO_SKIP := 1
 test-release: export ARGS := $(ARGS)
 test-release: ready
 	@trap 'exit 130' INT; summary=; \
 	for part in $(or $(PART),$$($(MODULE) parts)); do \
 		SECONDS=0; result=passed; \
-		$(MAKE) --no-print-directory test-slow SUITE=release ARGS="--part $$part $$ARGS" || result=FAILED; \
+		$(MAKE) --no-print-directory test-slow SUITE=release ARGS="--part $$part --timeout=2400 $$ARGS" || result=FAILED; \
 		summary+="$$part: $$result in $$((SECONDS / 60)) min $$((SECONDS % 60)) s"$$'\n'; \
 	done; \
 	printf '\n%s' "$$summary"; \
