@@ -3,18 +3,11 @@
 import json
 import subprocess
 import sys
-from multiprocessing import get_context
 
 import pytest
 
 from tests.chaos.chaos_command import play
 from tests.chaos.schedules import (
-    HANDOVER_SEED,
-    LAST_STANDING_SEED,
-    MEMBERSHIP_SEED,
-    REPLAY_SEED,
-    SHORTAGE_SEED,
-    TRANSACTION_SEED,
     invent_swarm,
     schedule_text,
 )
@@ -53,52 +46,44 @@ def play_with(name, seed):
 
 
 @pytest.mark.parametrize(
-    ("name", "step"),
+    ("name", "step", "first"),
     [
-        ("frozen_isr", "orders min.insync.replicas=1"),
-        ("replaced_broker", " replace "),
-        ("removed_voter", " remove-voter "),
-        ("old_subscription", " subscribe "),
-        ("missing_log", " lose-log "),
-        ("unnoticed_gap", " lose-old-segment "),
-        ("both_give_up", " compete "),
-        ("cleared_eligible", " stop-all "),
-        ("unchecked_indexes", " lose-indexes "),
-        ("forgotten_marker", " kill-committing "),
-        ("epoch_not_raised", "-clerk "),
-        ("lost_index_entry", " kill @transactions "),
-        ("forgotten_vote", " @controller "),
-        ("hasty_coordinator", " @coordinator "),
-        ("shared_partition", " join "),
-        ("late_truncation", " 4700 cut-one-way "),
-        ("stale_eligible", "orders min.insync.replicas=1"),
-        ("late_proposal", " replay "),
-        ("late_marker", " replay "),
-        ("late_commit", " consumer-1 @coordinator for 9000"),
-        ("missed_topic", " create later"),
-        ("endless_commits", " join consumer-2 classic"),
-        ("truncated_voters", " 2100 remove-voter "),
-        ("trusted_after_kill", " kill "),
-        ("silent_stop", " stop "),
+        ("frozen_isr", "orders min.insync.replicas=1", 5605),
+        ("replaced_broker", " replace ", 13),
+        ("removed_voter", " remove-voter ", 349),
+        ("old_subscription", " subscribe ", 49),
+        ("missing_log", " lose-log ", 168),
+        ("unnoticed_gap", " lose-old-segment ", 193),
+        ("both_give_up", " compete ", 25),
+        ("cleared_eligible", " stop-all ", 1702),
+        ("unchecked_indexes", " lose-indexes ", 3088),
+        ("forgotten_marker", " kill-committing ", 3027),
+        ("epoch_not_raised", "-clerk ", 3003),
+        ("lost_index_entry", " kill @transactions ", 3012),
+        ("forgotten_vote", " @controller ", 1),
+        ("hasty_coordinator", " @coordinator ", 1),
+        ("shared_partition", " join ", 4),
+        ("late_truncation", " 4700 cut-one-way ", 5620),
+        ("stale_eligible", "orders min.insync.replicas=1", 28),
+        ("late_proposal", " replay ", 5711),
+        ("late_marker", " replay ", 5751),
+        ("late_commit", " consumer-1 @coordinator for 9000", 6403),
+        ("missed_topic", " create later", 5907),
+        ("endless_commits", " join consumer-2 classic", 5801),
+        ("truncated_voters", " 2100 remove-voter ", 5809),
+        ("trusted_after_kill", " kill ", 5902),
+        ("silent_stop", " stop ", 3),
     ],
 )
-def test_the_search_finds(name, step):
-    """To save time, this skips the seeds that lack the step that the bug needs."""
-    is_for_clerks = any(word in step for word in ("commit", "clerk", "@transactions", "indexes"))
-    firsts = {"frozen_isr": SHORTAGE_SEED, "late_truncation": HANDOVER_SEED}
-    firsts |= dict.fromkeys(("late_proposal", "late_marker"), REPLAY_SEED)
-    firsts |= dict.fromkeys(("late_commit", "missed_topic", "truncated_voters"), MEMBERSHIP_SEED)
-    firsts["endless_commits"] = MEMBERSHIP_SEED
-    firsts["trusted_after_kill"] = LAST_STANDING_SEED
-    first = firsts.get(name, TRANSACTION_SEED if is_for_clerks else 0)
-    seeds = [
-        seed
-        for seed in range(first, first + 2_000)
-        if step in schedule_text({}, invent_swarm(seed)[1])
-    ]
-    with get_context("fork").Pool() as pool:
-        runs = [pool.apply_async(play_with, (name, seed)) for seed in seeds]
-        seed, failure = next((each for run in runs if (each := run.get())[1]), (None, None))
-    print(f"{name}: seed {seed}: {failure}")
-    assert failure is not None
-    assert play(seed, True) == (seed, None)
+def test_the_search_finds(name, step, first):
+    """`first` is a seed that has found the bug. After a change of the engine, a later one may.
+
+    To save time, this skips the seeds that lack the step that the bug needs.
+    """
+    for seed in range(first, first + 2_000):
+        has_step = step in schedule_text({}, invent_swarm(seed)[1])
+        if has_step and (failure := play_with(name, seed)[1]):
+            print(f"{name}: seed {seed}: {failure}")
+            assert play(seed, True) == (seed, None)
+            return
+    pytest.fail(f"no seed finds {name}")
