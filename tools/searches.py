@@ -24,6 +24,8 @@ import pytest
 
 SEED_COUNT = 1_000_000
 """A hunt begins each search at a multiple of this number, so far beyond the listed seeds."""
+PATIENCE_S = 900
+"""A search that goes on for this long after the end of a hunt has hung."""
 HUNT_END = pytest.StashKey[float]()
 
 
@@ -59,10 +61,14 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    if config.getoption("hunt"):
-        items[:] = [item for item in items if item.get_closest_marker("search")]
-        random.shuffle(items)
-        config.stash[HUNT_END] = time.monotonic() + 60 * config.getoption("hunt")
+    hunt_s = 60 * (config.getoption("hunt") or 0)
+    searches = [item for item in items if item.get_closest_marker("search")]
+    if hunt_s:
+        items[:] = random.sample(searches, len(searches))
+        config.stash[HUNT_END] = time.monotonic() + hunt_s
+    if replaces_seeds(config):  # one case now plays all the seeds
+        for search in searches:
+            search.add_marker(pytest.mark.timeout(hunt_s + PATIENCE_S if hunt_s else 0))
 
 
 def pytest_runtest_protocol(item: pytest.Item) -> bool | None:

@@ -12,12 +12,13 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from click.testing import CliRunner
 
 from minikafka.engine.broker.broker import HANDLERS
 from minikafka.engine.broker.settings.config import AUTHORIZER, BrokerConfig
 from minikafka.engine.launch.serve import local_broker
 from minikafka.engine.security.authorizer import Authorizer
-from tests.chaos import fuzz
+from tests.chaos import fuzz, fuzz_command
 from tests.chaos.malformed_frames import besiege
 
 pytestmark = pytest.mark.slow
@@ -85,3 +86,11 @@ def test_a_live_broker_stands_a_siege() -> None:
         siege = besiege(broker.address, seed=2, count=5_000)
         assert siege.frames == 5_000 and siege.answered_bytes > 0
         assert broker.failure is None
+
+
+def test_the_command_counts_its_frames_and_needs_linux_only_for_a_live_broker(monkeypatch):
+    monkeypatch.setattr("bench.commands.IS_LINUX", False)
+    done = CliRunner().invoke(fuzz_command.fuzz, ["--frames", "50"])
+    assert (done.exit_code, done.output) == (0, "seed 0  frames 50  unexpected 0\n")
+    done = CliRunner().invoke(fuzz_command.fuzz, ["--live"])
+    assert (done.exit_code, done.output) == (1, "Error: `fuzz --live` needs Linux\n")

@@ -124,7 +124,6 @@ def words_of(output):
 
 
 @pytest.mark.real_time
-@pytest.mark.sample(where=lambda page: page != "experiments")
 @pytest.mark.parametrize("page", PROGRAMS)
 def test_the_python_of_a_page_prints_what_it_shows(page, tmp_path):
     code = "".join(each.text for each in PROGRAMS[page] if each.language != "output")

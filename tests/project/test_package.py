@@ -49,6 +49,12 @@ def installed(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
+def test_the_wheel_has_every_file_of_the_package_and_no_tool(installed: Path) -> None:
+    tracked = subprocess.check_output(["git", "ls-files", "minikafka"], cwd=ROOT, text=True)
+    assert [name for name in tracked.splitlines() if not (installed / name).exists()] == []
+    assert [each.name for each in installed.glob("[!.]*/") if "-" not in each.name] == ["minikafka"]
+
+
 RUN_THE_COURSE = """
 import json
 import linecache

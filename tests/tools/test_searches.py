@@ -36,7 +36,7 @@ TESTS = """
 def run(pytester, monkeypatch):
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parents[2] / "tools"))
-    pytester.makeini("[pytest]\naddopts = -p searches\nmarkers = search\n release")
+    pytester.makeini("[pytest]\naddopts = -p searches -p timeout\nmarkers = search\n release")
     pytester.makepyfile(test_it=TESTS)
     return pytester.runpytest_subprocess
 
@@ -51,7 +51,7 @@ def test_the_listed_seeds_are_played(run):
 
 
 def test_a_hunt_plays_new_seeds_and_its_command_repeats_the_failure(run):
-    hunt = run("--hunt", "0.04")
+    hunt = run("--hunt", "0.04", "--timeout", "0.5")  # a share may outlast the usual timeout
     hunt.assert_outcomes(passed=1, failed=1)
     assert not Path("plain").exists()
     assert len(played("all")) > 2 and min(played("all") + played("one")) >= 1_000_000

@@ -4,6 +4,7 @@ tests/release/test_chaos.py checks that the search would find those bugs again.
 """
 
 from pathlib import Path
+from random import Random
 
 import pytest
 
@@ -14,6 +15,7 @@ from tests.chaos.chaos import Chaos
 from tests.chaos.schedules import (
     DEFAULT_SWARM_SEEDS,
     MEMBERSHIP_SEED,
+    SECURITY_SEED,
     STEPS,
     TRANSACTION_SEED,
     Fault,
@@ -41,6 +43,13 @@ def of_seed(seed):
 @pytest.mark.search("seed", DEFAULT_SWARM_SEEDS, weight=16)
 def test_a_cluster_survives(seed):
     assert of_seed(seed).outcome() is None, f"make chaos ARGS='--swarm --seeds {seed}'"
+
+
+@pytest.mark.release
+@pytest.mark.search("seed", range(4), weight=4)
+def test_a_cluster_without_logins_survives(seed):
+    """Only low seeds have no logins, or let offsets expire. A hunt's own seeds are all high."""
+    test_a_cluster_survives(Random(seed).randrange(SECURITY_SEED))
 
 
 @pytest.mark.slow
