@@ -153,6 +153,7 @@ def test_a_skip_can_be_forbidden(
     pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     pytester.makeconftest((ROOT / "tests/conftest.py").read_text(encoding="utf-8"))
+    monkeypatch.setenv("PYTHONPATH", str(ROOT / "tools"))
     pytester.makepyfile(
         test_one="import pytest\ndef test_it(): pytest.skip('no kcat here')",
         test_two="import pytest\npytest.importorskip('no_such_package')",
@@ -169,6 +170,7 @@ def test_a_skip_can_be_forbidden(
 @pytest.mark.slow
 def test_a_files_fixtures_are_freed_without_failing_the_next_file(pytester, monkeypatch):
     pytester.makeconftest((ROOT / "tests/conftest.py").read_text(encoding="utf-8"))
+    monkeypatch.setenv("PYTHONPATH", str(ROOT / "tools"))
     first = """
         import pytest, weakref
         ALIVE = weakref.WeakSet()
