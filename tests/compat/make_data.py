@@ -1,6 +1,6 @@
 """Two small data directories written by this release: one closed cleanly, one after a kill.
 
-    PYTHONPATH=RELEASE python RELEASE/tests/compat/make_data.py tests/compat/data-VERSION.tar.xz
+    PYTHONPATH=RELEASE:RELEASE/tools python RELEASE/tests/compat/make_data.py data-VERSION.tar.xz
 
 RELEASE is the absolute path of the folder in which the release is unpacked (CONTRIBUTING.md).
 test_data.py opens them with the current broker and checks the data that `fill` wrote.

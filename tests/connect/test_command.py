@@ -12,7 +12,7 @@ import requests
 from kafka_connect import KafkaConnect
 
 import minikafka as mk
-from minikafka.cli.main import run
+from minikafka.cli.main import commands, run
 from minikafka.connect import Worker
 from tests.waiting import wait_until
 
@@ -245,7 +245,7 @@ def test_a_mirror_connector_may_have_clusters(tmp_path):
     config = {"connector.class": "MirrorSourceConnector", "clusters": "A,B"}
     (tmp_path / "m.json").write_text(json.dumps(config), encoding="utf-8")
     with pytest.raises(ValueError, match=r"^connector m: source.cluster.bootstrap.servers is"):
-        run(["connect", "-b", "127.0.0.1:1", str(tmp_path / "m.json")])
+        run(commands, "minikafka", ["connect", "-b", "127.0.0.1:1", str(tmp_path / "m.json")])
     Worker({"m": config | {"source.cluster.bootstrap.servers": "127.0.0.1:1"}})
 
 
@@ -259,7 +259,7 @@ def test_a_mirror_connector_may_have_clusters(tmp_path):
 )
 def test_a_wrong_group_is_refused_before_any_connection(setting, message):
     with pytest.raises(ValueError, match=message):
-        run(["connect", "-b", "127.0.0.1:1", "--set", setting])
+        run(commands, "minikafka", ["connect", "-b", "127.0.0.1:1", "--set", setting])
 
 
 @pytest.mark.slow
@@ -276,4 +276,4 @@ def test_a_wrong_group_is_refused_before_any_connection(setting, message):
 def test_a_wrong_file_is_refused_before_any_connection(tmp_path, name, text, message):
     (tmp_path / name).write_text(text, encoding="utf-8")
     with pytest.raises(ValueError, match=message):
-        run(["connect", "-b", "127.0.0.1:1", str(tmp_path / name)])
+        run(commands, "minikafka", ["connect", "-b", "127.0.0.1:1", str(tmp_path / name)])

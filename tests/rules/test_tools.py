@@ -116,6 +116,7 @@ def test_the_fault_search_finds_a_wrong_rule_and_raises_a_rule_error():
         Chaos(1, rules={"acknowledges": lambda *given: 1 / 0}).outcome()
 
 
+@pytest.mark.slow
 def test_a_users_search_finds_the_same_invariant_and_raises_a_rule_error():
     found = search(shop, rules=EAGER, seeds=20, workers=1)
     assert found.harm.kind == "lost" and " s. WeakIsr: broker-" in str(found)
