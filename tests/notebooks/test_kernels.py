@@ -20,10 +20,10 @@ def notebook():
     return nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(CHECK)])
 
 
-def test_nbval_uses_unix_sockets_and_is_patched_only_for_that(notebook, pytester):
+def test_nbval_uses_unix_sockets_and_is_patched_only_for_that(notebook, pytester, monkeypatch):
     pytester.makeconftest((ROOT / "conftest.py").read_text(encoding="utf-8"))
+    monkeypatch.setenv("PYTHONPATH", str(ROOT / "tools"))
     pytester.makepyfile(
-        kernels=(ROOT / "tools/kernels.py").read_text(encoding="utf-8"),
         test_later="""
             import jupyter_client, nbval.kernel
             def test_it(): assert nbval.kernel.KernelManager is jupyter_client.KernelManager
