@@ -191,8 +191,10 @@ def test_kafkas_dump_tool_reads_markers_index_and_states(
     assert "firstOffset: 4 lastOffset: 5 lastStableOffset: 6" in index
     states = dump(server.data.glob("__transaction_state-*/*.log"), "--transaction-log-decoder")
     lines = [line for line in states.splitlines() if '"transactionalId":"files"' in line]
-    numbers = [int(line.split('"transactionStatus":')[1][0]) for line in lines]
-    assert numbers[:9] == [0, 1, 1, 2, 4, 1, 1, 3, 5]  # Empty, a commit and an abort
+    names = [line.split('"transactionStatus":"')[1].partition('"')[0] for line in lines]
+    commit = ["Ongoing", "Ongoing", "PrepareCommit", "CompleteCommit"]
+    abort = ["Ongoing", "Ongoing", "PrepareAbort", "CompleteAbort"]
+    assert names[:9] == ["Empty", *commit, *abort]
 
 
 @needs_process
