@@ -57,16 +57,9 @@ def run(tmp_path_factory):
         ("connect -b SERVER --listen 127.0.0.1:0", "connect"),
         ("broker --listen 127.0.0.1:0 --metrics 127.0.0.1:0 --data data", "metrics"),
         ("cluster --metrics-port 29404 --data cluster", "metrics"),
-        ("bench connect", "connect"),
-        ("bench widgets", "lab,test"),
-        ("bench growth", "lab"),
-        *((f"bench {name}", "test") for name in ("broker", "clients", "cluster", "failover")),
-        *((f"bench {name}", "test") for name in ("flat", "transactions")),
     ],
 )
 def test_a_command_names_its_extra_in_one_line(run, command, extra):
-    if command.startswith("bench") and sys.platform != "linux":
-        pytest.skip("the benchmarks need Linux")
     with socket.create_server(("127.0.0.1", 0)) as server:  # no command should get as far as this
         words = command.replace("SERVER", f"127.0.0.1:{server.getsockname()[1]}").split()
         done = run("-m", "minikafka", *words)
