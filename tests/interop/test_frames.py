@@ -118,7 +118,7 @@ READ_ALIKE = {
     ),
     "a version of ApiVersions from the future": (
         request(API_VERSIONS, 99, ME, "00 ffff"),
-        request(API_VERSIONS, 5, ME, "00 02 61 02 31 00"),
+        request(API_VERSIONS, 98, ME, "00 02 61 02 31 00"),
     ),
 }
 CLOSED = {
