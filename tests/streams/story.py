@@ -100,6 +100,15 @@ class Story:
         tasks = [task for name in names for task in self.program[name].statistics().tasks]
         return any(task.restored < task.to_restore for task in tasks)
 
+    def is_in_sync(self):
+        """Otherwise, all replicas could stop uncleanly in turn, and Kafka may then lose records."""
+        return all(
+            broker.alive
+            and broker.node.is_serving
+            and all(len(it.isr) == len(it.replicas) for _, _, it in broker.node.image.partitions())
+            for broker in self.brokers
+        )
+
     def strike(self):
         random, sim = self.random, self.sim
         self.struck_while_restoring += self.restoring()
@@ -118,10 +127,10 @@ class Story:
             case "cut":
                 sim.cut(process.name, broker.name)
                 sim.call_later(length_ms, lambda: sim.heal(process.name))
-            case "broker" if all(each.alive for each in self.brokers):
+            case "broker" if self.is_in_sync():
                 broker.kill()
                 sim.call_later(length_ms, broker.restart)
-            case "power" if all(each.alive for each in self.brokers):
+            case "power" if self.is_in_sync():
                 broker.crash(torn=True)
                 sim.call_later(length_ms, broker.restart)
 
