@@ -10,8 +10,7 @@ const kafka = new Kafka({ brokers: [address], logLevel: logLevel.NOTHING, ...tim
 
 async function produce() {
   const producer = kafka.producer();
-  const connect = () => producer.connect().catch(connect);
-  await connect();
+  await producer.connect();
   for await (const value of createInterface({ input: process.stdin })) {
     const send = () => producer.send({ topic, messages: [{ value }] }).catch(send);
     await send(); // the client itself gives up after five retries
