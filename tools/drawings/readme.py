@@ -54,7 +54,7 @@ def view_of(code: str) -> View:
 
 
 def real_client(width: int) -> Picture:
-    """This run takes real time, but its picture has no times, so it is always the same."""
+    """This run takes real time, so the wait in its caption varies by a tenth of a second."""
     view = view_of(example("Offsets(sim)"))
     return still(view.files, width=width, **view._shown)
 
