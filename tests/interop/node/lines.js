@@ -10,7 +10,8 @@ const kafka = new Kafka({ brokers: [address], logLevel: logLevel.NOTHING, ...tim
 
 async function produce() {
   const producer = kafka.producer();
-  await producer.connect();
+  const connect = () => producer.connect().catch(connect);
+  await connect();
   for await (const value of createInterface({ input: process.stdin })) {
     const send = () => producer.send({ topic, messages: [{ value }] }).catch(send);
     await send(); // the client itself gives up after five retries

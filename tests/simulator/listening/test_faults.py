@@ -194,3 +194,23 @@ def test_a_fault_may_wait_for_a_real_client_but_not_for_ever(client_id):
         if client_id != "shop":
             with pytest.raises(ValueError, match=r"had no effect.*no node 'shop'.*shpo"):
                 kafka.close()
+
+
+@pytest.mark.slow
+def test_the_bootstrap_port_refuses_connections_while_all_brokers_are_down():
+    """kafkajs never recovers from a first connection that ends at once."""
+    sim = mk.Simulator()
+    brokers = sim.cluster(brokers=2, controllers=1, fast_failover_enable=True)[:2]
+    with sim.listen() as kafka:
+        host, _, port = kafka.bootstrap_servers.partition(":")
+        for _ in range(2):
+            for broker in brokers:
+                assert not refuses((host, int(port)))
+                broker.kill()
+                sim.run(100)
+            assert refuses((host, int(port)))
+            for broker in brokers:
+                broker.restart()
+            assert sim.run_until(lambda: not refuses((host, int(port))), PATIENCE_MS)
+            sim.run(1_000)
+            assert len(addresses(kafka)) == 2
