@@ -127,6 +127,11 @@ class StreamsConfig(Config, kind="streams"):
     def is_exactly_once(self) -> bool:
         return self.processing_guarantee == "exactly_once_v2"
 
+    def reader_configs(self, **more: object) -> dict[str, object]:
+        """The configs for a consumer outside the application's group."""
+        own = {"auto_offset_reset": "earliest", "allow_auto_create_topics": False}
+        return {**self.client_configs["consumer"], **own, "group_instance_id": None, **more}
+
     def topic_name(self, topic: Topic) -> str:
         return f"{self.application_id}-{topic.name}" if topic.is_internal else topic.name
 

@@ -19,6 +19,7 @@ from collections import Counter, deque
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from math import inf
 from pathlib import Path
 from typing import Any
@@ -150,7 +151,7 @@ class Instance:
             partition_assignment_strategy=[self._topics],
         )
         self._restorer = Restorer(app, config, self._topics, self._consumer)
-        self._placement = Placement(topology, app.name)
+        self._placement = Placement(topology)
         self._producer: AsyncProducer | None = None
         self._tasks: dict[tuple[int, int], Task] = {}  # by sub-topology and partition
         self._totals: Counter[str] = Counter()
@@ -254,6 +255,7 @@ class Instance:
         self._is_busy, tasks = False, self._running()
         for task in tasks:
             await self._process(task, self._app.now_ms + POLL_MS / len(tasks))
+        self._check_placement()
         self._pause_full_queues()
         changes = sum(store.change_count for task in tasks for store in task.stores.values())
         if self._app.now_ms >= self._commit_at_ms or changes >= MAX_CHANGES:
@@ -268,6 +270,15 @@ class Instance:
         if task.output:
             await self._send(task.output)
             task.output.clear()
+
+    def _check_placement(self) -> None:
+        placement = self._placement
+        if placement.conflict:
+            raise placement.conflict
+        while placement.to_sample:
+            topic = placement.to_sample.pop()
+            count, configs = self._topics.counts[topic.name], self._config.reader_configs()
+            self._app.spawn(partial(placement.sample, topic, count, configs))
 
     def _running(self) -> list[Task]:
         return [task for task in self._tasks.values() if task.is_running]

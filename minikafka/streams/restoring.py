@@ -74,12 +74,7 @@ class Restorer:
 
     def _reader(self, isolation_level: str = "read_committed") -> AsyncConsumer:
         if isolation_level not in self._readers:
-            configs = self._config.client_configs["consumer"] | {  # type: ignore[operator]
-                "isolation_level": isolation_level,
-                "auto_offset_reset": "earliest",
-                "group_instance_id": None,
-                "allow_auto_create_topics": False,
-            }
+            configs = self._config.reader_configs(isolation_level=isolation_level)
             self._readers[isolation_level] = self._app.consumer(**configs)
         return self._readers[isolation_level]
 

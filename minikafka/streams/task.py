@@ -74,7 +74,7 @@ class Task:
         self.by_stream_time: list[Punctuation] = []
         self.by_wall_clock: list[Punctuation] = []
         self.is_running = False
-        self.placement = Placement(topology, config.application_id)
+        self.placement = Placement(topology)
         """An instance gives all its tasks the same one."""
         self._counts = counts
         self._watched = {

@@ -143,8 +143,17 @@ class Topology:
         return next((topic.key_serde for topic in group if topic.key_serde), None)
 
     def joined_topics(self) -> dict[str, list[Topic]]:
-        """For each input of a join, the topics with which it must be co-partitioned."""
-        joins = [n for part in self.parts for n in part if n.is_keyed and len(n.parents) > 1]
+        """For each input of a join, the topics with which it must be co-partitioned.
+
+        A store that is fed by several merged topics joins them too.
+        """
+        joins = [
+            node
+            for part in self.parts
+            for node in part
+            if node.is_keyed
+            and (len(node.parents) > 1 or sum(not it.is_internal for it in node.inputs()) > 1)
+        ]
         names = {topic.name for node in joins for topic in node.inputs()}
         return {t.name: group for group in self._copartitioned for t in group if t.name in names}
 

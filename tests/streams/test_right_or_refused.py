@@ -257,21 +257,58 @@ def test_a_join_that_would_miss_rows_stops_with_the_reason(build, users):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("build", "users", "orders", "warns"),
+    ("build", "users", "orders"),
     [
-        (SAME, KAFKAS, (spaced, by_crc), False),
-        (direct, KAFKAS, KAFKAS, False),
-        (direct, (spaced, by_crc), (spaced, by_crc), True),
-        (repartitioned, (spaced, by_crc), KAFKAS, False),
+        (SAME, KAFKAS, (spaced, by_crc)),
+        (direct, KAFKAS, KAFKAS),
+        (direct, (spaced, by_crc), (spaced, by_crc)),
+        (repartitioned, (spaced, by_crc), KAFKAS),
     ],
 )
-def test_a_join_whose_sides_agree_finds_every_row(build, users, orders, warns, caplog):
+def test_a_join_whose_sides_agree_finds_every_row(build, users, orders):
     assert join(build, users, orders) == (12, None)
-    assert ("unless all its inputs are partitioned alike" in caplog.text) == warns
+
+
+def tables(builder):
+    return builder.table("orders", **JSON).join(builder.table("users", **JSON), max).to_stream()
+
+
+def merged(builder):
+    both = builder.stream("orders", **JSON).merge(builder.stream("users", **JSON))
+    return both.group_by_key().count().to_stream()
+
+
+def one_instance_each(build, *records):
+    """Two instances own one partition each when the (topic, partition) of key 7 get a record."""
+    sim, builder = world(orders=2, users=2, out=1), StreamsBuilder()
+    build(builder).to("out", **JSON)
+    program = builder.program("app", **FAST)
+    processes = [sim.process(program, name=name) for name in "ab"]
+    sim.run(8_000)
+    assert [len(program[name].statistics().tasks) for name in "ab"] == [1, 1]
+    with sim.producer() as producer:
+        for topic, partition in records:
+            producer.send(topic, b"1", b"7", partition=partition, timestamp_ms=1)
+            sim.run(1_000)
+    return read(sim, "out"), [str(each.error) for each in processes if each.error]
 
 
 @pytest.mark.slow
-def test_a_record_that_never_reaches_the_join_may_be_in_any_partition(caplog):
+@pytest.mark.parametrize("build", [direct, windowed, tables, merged])
+@pytest.mark.parametrize("partition", [0, 1])
+def test_one_key_in_the_partitions_of_two_instances_stops_the_program(build, partition):
+    _, errors = one_instance_each(build, ("users", partition), ("orders", 1 - partition))
+    assert errors and all("a join would miss rows" in each for each in errors)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("partition", [0, 1])
+def test_two_instances_accept_any_partitioner_that_the_inputs_share(partition):
+    assert one_instance_each(direct, ("users", partition), ("orders", partition)) == ([(7, 1)], [])
+
+
+@pytest.mark.slow
+def test_a_record_that_never_reaches_the_join_may_be_in_any_partition():
     sim, builder = world(orders=3, users=3, out=1), StreamsBuilder()
     orders = builder.stream("orders", **JSON).filter(lambda key, value: key != "heartbeat")
     orders.join(builder.table("users", **JSON), max).to("out", **JSON)
@@ -282,7 +319,7 @@ def test_a_record_that_never_reaches_the_join_may_be_in_any_partition(caplog):
             producer.send(topic, b"1", b"7", timestamp_ms=time_ms)
     process = sim.process(builder.program("app", **FAST))
     sim.run(8_000)
-    assert (len(read(sim, "out")), process.error) == (1, None) and "heartbeat" not in caplog.text
+    assert (len(read(sim, "out")), process.error) == (1, None)
 
 
 def test_a_key_that_the_other_side_can_never_have_is_refused():
