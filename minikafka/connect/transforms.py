@@ -43,6 +43,7 @@ from minikafka.connect.converters import (
     TIMES,
     class_named,
 )
+from minikafka.connect.exclusions import NAMES, check_exclusions
 from minikafka.connect.originals import USE_THE_ORIGINAL, log, notes, require_known
 from minikafka.connect.schema import DataError, Schema, per_schema
 from minikafka.connect.timestamps import Pattern, moment_of
@@ -313,6 +314,9 @@ class ReplaceField(FieldTransform, kind="ReplaceField"):
             if self.whitelist or self.blacklist:
                 note("ReplaceField obeys whitelist and blacklist, as Kafka did before release 4")
             kept = [name for name in fields if name in (include or fields) and name not in exclude]
+            if unused := [each for each in exclude if each not in fields]:
+                for name in kept:
+                    check_exclusions("exclude", NAMES, unused, name)
             changed = {renames.get(name, name): fields[name] for name in kept}
             if len(changed) < len(kept):
                 raise DataError("renames gives two fields the same name")

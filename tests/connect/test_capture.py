@@ -205,6 +205,8 @@ def test_a_table_that_was_captured_once_leaves_a_named_publication(way, db, copy
         db("ALTER TABLE t RENAME TO u")
     made.poll()
     assert db(f"UPDATE {name} SET n = 5 RETURNING n") == [(5,), (5,)]
+    if way == "renamed":
+        fails(made, r"public\.u needs a primary key")
 
 
 def test_a_swapped_table_leaves_a_named_publication_that_the_task_has_created(db, copy):
@@ -260,7 +262,7 @@ def test_a_start_without_a_free_slot_undoes_what_it_has_published(
 
 def test_a_start_that_cannot_read_a_table_leaves_no_slot(db, copy):
     db("CREATE ROLE blind LOGIN REPLICATION; GRANT USAGE ON SCHEMA public TO blind")
-    with pytest.raises(Exception, match="permission denied for table t"):
+    with pytest.raises(ConfigError, match=r"may not read all rows of public\.t"):
         copy(f"{PLAIN}; CREATE PUBLICATION p FOR TABLE t", **THEIRS, **{"database.user": "blind"})
     assert db("SELECT * FROM pg_replication_slots") == [] and published(db) == [("p", "t")]
 
@@ -273,11 +275,38 @@ def test_a_failed_start_leaves_the_publication_of_a_running_connector(db, copy):
     assert running.ops() == [("c", 3)]
 
 
-@pytest.mark.parametrize("excluded", ["secrets", "public.secret"])
-def test_a_mistyped_exclusion_publishes_nothing(db, copy, excluded):
-    with pytest.raises(ConfigError, match=r"public\.secrets would be published"):
+@pytest.mark.parametrize("excluded", ["secrets", "secr.*", "public.secr*", "%.SECRETS", "secr%"])
+def test_an_exclusion_in_another_syntax_publishes_nothing(db, copy, excluded):
+    with pytest.raises(ConfigError, match=r"does not exclude public\.secrets"):
         copy(f"{PLAIN}; CREATE TABLE secrets (id int PRIMARY KEY)", table_exclude_list=excluded)
     assert published(db) == []
+
+
+def test_an_exclusion_of_schemas_takes_no_wildcards(copy):
+    with pytest.raises(ConfigError, match=r"pub\* in schema\.exclude\.list does not exclude"):
+        copy(PLAIN, schema_exclude_list="pub*")
+
+
+@pytest.mark.parametrize("is_compared", [True, False])
+def test_an_exclusion_in_another_syntax_lets_no_later_table_through(is_compared, db, copy):
+    tables = f"{PLAIN}; CREATE PUBLICATION p FOR ALL TABLES"
+    made = copy(tables, publication_name="p", table_exclude_list="secret_.*")
+    db("CREATE TABLE secret_keys (id int PRIMARY KEY); INSERT INTO secret_keys VALUES (1)")
+    if not is_compared:  # as if the table was created just after the comparison
+        capture = made.task.connector.database
+        capture._compared = capture._one(VERSION)
+    fails(made, r"does not exclude public\.secret_keys")
+
+
+def test_an_excluded_table_or_schema_may_come_and_go(db, copy):
+    tables = f"""{PLAIN}; CREATE TABLE audit_log (id int PRIMARY KEY);
+        CREATE SCHEMA audit; CREATE TABLE audit.log (n int)"""
+    made = copy(tables, table_exclude_list="audit.*,public.t2")
+    assert made.task.context.warnings == ["public.t2 in table.exclude.list matches no table"]
+    db("DROP SCHEMA audit CASCADE; CREATE TABLE t2 AS SELECT 1 n; INSERT INTO audit_log VALUES (4)")
+    assert made.ops() == [("c", 4)]
+    made.restart()
+    made.check()
 
 
 def test_the_first_start_does_not_skip_a_table_without_a_key(db, copy):
@@ -656,6 +685,36 @@ def test_a_new_table_is_captured_without_a_restart(db, copy):
     made.check()
 
 
+@pytest.mark.parametrize("settings", [{}, {"table_include_list": "public.*"}])
+def test_a_new_table_without_a_key_fails_the_task_at_its_first_row(settings, db, copy):
+    made = copy("CREATE TABLE other (id int PRIMARY KEY)", **settings)
+    db("CREATE TABLE t (id int)")
+    assert made.ops() == made.ops() == []
+    db("INSERT INTO t VALUES (1); INSERT INTO other VALUES (8); UPDATE t SET id = 2")
+    fails(made, r"public\.t needs a primary key")
+    db("ALTER TABLE t ADD PRIMARY KEY (id)")
+    assert sorted(made.ops()) == [("c", 8), ("r", 2)]
+
+
+def test_a_migration_may_add_the_key_after_the_table(db, copy):
+    made = copy("CREATE TABLE other (id int PRIMARY KEY)")
+    db("CREATE TABLE t (id int)")
+    made.poll()
+    db("ALTER TABLE t ADD PRIMARY KEY (id); INSERT INTO t VALUES (1)")
+    made.check()
+
+
+def test_the_status_lists_the_tables_that_are_not_replicated(db, copy):
+    tables = f"{PLAIN}; CREATE UNLOGGED TABLE cache AS SELECT 1 n; CREATE TABLE notes AS SELECT 1 n"
+    theirs = THEIRS | {"table_include_list": ""}
+    made = copy(f"{tables}; CREATE PUBLICATION p FOR TABLE t", **theirs)
+    made.check()
+    assert [each.split()[0] for each in made.task.context.warnings] == [
+        "public.cache",
+        "public.notes",
+    ]
+
+
 def test_an_open_transaction_delays_only_the_copy_of_a_new_table(db, copy):
     made = copy("CREATE TABLE other (id int PRIMARY KEY)")
     with db.connect(autocommit=False) as slow:
@@ -792,17 +851,21 @@ def ada(db):
 
 
 @pytest.mark.parametrize(
-    ("setup", "grant"),
+    ("setup", "cause", "grant"),
     [
-        ("CREATE PUBLICATION p FOR ALL TABLES", "GRANT SELECT ON t TO ada"),
-        ("", "ALTER TABLE t OWNER TO ada"),
+        ("CREATE PUBLICATION p FOR ALL TABLES", "may not read", "GRANT SELECT ON t TO ada"),
+        ("", "must be owner", "ALTER TABLE t OWNER TO ada"),
     ],
 )
-def test_a_new_table_waits_for_the_users_rights(setup, grant, ada, db, copy, caplog):
+def test_a_new_table_waits_for_the_users_rights_until_it_has_rows(
+    setup, cause, grant, ada, db, copy
+):
     other = "CREATE TABLE other (id int PRIMARY KEY); ALTER TABLE other OWNER TO ada"
     made = copy(f"{other}; {setup}", **ada)
-    db(f"{PLAIN}; INSERT INTO other VALUES (8)")
-    assert ("c", 8) in made.ops() and "public.t, so it is left out" in caplog.text
+    db("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO other VALUES (8)")
+    assert made.ops() == [("c", 8)]
+    db("INSERT INTO t VALUES (1)")
+    fails(made, cause)
     db(grant)
     made.check()
 

@@ -195,3 +195,11 @@ def test_extract_new_record_state():
     rewrite = chain("io.debezium.transforms.ExtractNewRecordState", **settings)
     assert rewrite(delete).value == {"id": 1, "__op": "d", "__table": "a", "__deleted": "true"}
     assert rewrite(Record("t", None)) is None
+
+
+@pytest.mark.parametrize("pattern", ["secret_.*", "secret*", "secret%"])
+def test_a_pattern_among_the_excluded_fields_lets_no_field_through(pattern):
+    transform = chain("ReplaceField$Value", exclude=f"{pattern},absent,rise%")
+    assert transform(Record("t", {"id": 1, "rise%": 2, "rise": 3})).value == {"id": 1, "rise": 3}
+    with pytest.raises(DataError, match=r"does not exclude secret_key, .* takes names"):
+        transform(Record("t", {"id": 1, "secret_key": 2}))

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 import minikafka as mk
 from minikafka.connect import Worker
-from minikafka.connect.connectors.mirror import MAX_RUNS, Progress
+from minikafka.connect.connectors.mirror import MAX_RUNS, MirrorConfig, Progress
 from minikafka.engine.config import ConfigError
 from minikafka.lab.experiments.search.invariants import Invariants
 
@@ -204,6 +204,14 @@ def test_translation_never_skips_and_is_exact_near_the_end(steps, repeats):
 def test_wrong_settings_are_refused(wrong, message):
     with pytest.raises(ConfigError, match=message):
         worker(regions()[0], **wrong)
+
+
+def test_an_exclusion_with_a_wildcard_lets_no_topic_through():
+    config = MirrorConfig.of(source_cluster_bootstrap_servers="a:1", topics_exclude="secret*,x-.*")
+    names = [config.name_of_copy(each) for each in ("orders", "secret", "x-1")]
+    assert names == ["source.orders", None, None]
+    with pytest.raises(ConfigError, match=r"topics\.exclude does not exclude secret-keys"):
+        config.name_of_copy("secret-keys")
 
 
 def play(seed):

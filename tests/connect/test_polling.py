@@ -1,6 +1,7 @@
 """Which tables the polling source reads, and how its records compare with Confluent's."""
 
 import json
+from random import Random
 
 import pytest
 
@@ -78,11 +79,31 @@ def test_a_blacklist_takes_every_spelling(name, postgres, read):
     assert read(postgres, table_blacklist=name, table_whitelist="public.secrets") == []
 
 
-def test_a_blacklist_errs_on_the_safe_side_and_refuses_a_misspelling(db, read):
-    fill(db, "orders", '"Secrets"')
-    assert read(db, table_blacklist="secrets,dropped_long_ago") == [("orders", 1)]
-    with pytest.raises(ConfigError, match=r"secret in table\.blacklist .* Secrets would be publ"):
-        read(db, table_blacklist="secret")
+def test_a_blacklist_errs_on_the_safe_side(db, read):
+    fill(db, "orders", '"Secrets"', '"a+b"')
+    assert read(db, table_blacklist="secrets,a+b") == [("orders", 1)]
+
+
+@pytest.mark.parametrize(
+    "pattern", ["secret_.*", "secret*", "SECRET%", "*_keys", r"\w+\.secret.+", "a|secret_keys"]
+)
+def test_a_pattern_in_a_blacklist_never_lets_its_table_through(pattern, db, source):
+    fill(db, "orders")
+    with source(db, table_blacklist=pattern) as reader:
+        assert len(reader.poll()) == 1
+        fill(db, "secret_keys")
+        with pytest.raises(ConfigError, match=r"does not exclude secret_keys, .* takes names"):
+            reader.poll()
+
+
+def test_an_excluded_table_may_come_and_go(db, source, read):
+    fill(db, "orders")
+    with source(db, "bulk", table_blacklist="orders_tmp") as reader:
+        for change in "SELECT 1", "CREATE TABLE orders_tmp AS SELECT 1 id", "DROP TABLE orders_tmp":
+            db(change)
+            assert [each.topic for each in reader.poll()] == ["orders"]
+    assert reader.context.warnings == ["orders_tmp in table.blacklist matches no table"]
+    assert read(db, "bulk", table_blacklist="orders_tmp") == [("orders", 1)]
 
 
 def test_two_tables_never_share_a_topic(postgres, read):
@@ -132,12 +153,90 @@ def test_a_column_is_matched_in_any_case(db, mode, source):
 
 
 # --- rows that would never be read ---
-@pytest.mark.parametrize("key", ["", "AUTOINCREMENT"])
-@pytest.mark.parametrize("query", ["", "SELECT * FROM t"])
-def test_ids_that_sqlite_reuses_are_reported_at_the_start(key, query, sqlite, read, caplog):
-    sqlite(f"CREATE TABLE t (id INTEGER PRIMARY KEY {key})")
-    assert read(sqlite, query=query, topic_prefix="q", incrementing_column_name="id") == []
-    assert ("lacks AUTOINCREMENT" in caplog.text) == (not key)
+SOURCES = [
+    {},
+    {"table_whitelist": "v", "incrementing_column_name": "id"},
+    *(
+        {"query": query, "topic_prefix": "q", "incrementing_column_name": "id"}
+        for query in (
+            "SELECT id, lower(item) AS item FROM v",
+            "SELECT *, random() AS noise FROM t",
+        )
+    ),
+]
+
+
+def shop(sqlite, *items, key=""):
+    sqlite(f"CREATE TABLE t (id INTEGER PRIMARY KEY {key}, item TEXT)")
+    sqlite("CREATE VIEW v AS SELECT * FROM t")
+    order(sqlite, *items)
+
+
+def order(sqlite, *items):
+    sqlite("INSERT INTO t (item) SELECT value FROM json_each(?)", json.dumps(items))
+
+
+def items(reader):
+    return [each.value["item"] for each in reader.poll()]
+
+
+@pytest.mark.parametrize("settings", SOURCES, ids=["table", "view", "query", "volatile"])
+def test_a_row_with_a_reused_id_is_sent(settings, sqlite, source):
+    shop(sqlite, "tea", "cake")
+    with source(sqlite, **settings) as first:
+        assert (items(first), items(first)) == (["tea", "cake"], [])
+        sqlite("DELETE FROM t WHERE id = 2")
+        order(sqlite, "soup")
+        assert (items(first), items(first)) == (["soup"], [])
+    sqlite("DELETE FROM t")
+    order(sqlite, "jam", "milk", "rice")
+    with source(sqlite, offsets=first.offsets, **settings) as second:
+        assert (items(second), items(second)) == (["jam", "milk", "rice"], [])
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_no_deletes_and_restarts_hide_a_row(seed, sqlite, source):
+    random, offsets, sent = Random(seed), [], set()
+    shop(sqlite)
+    for turn in range(12):
+        with source(sqlite, offsets=offsets, batch_max_rows=1_000) as reader:
+            for poll in range(2):
+                sqlite("DELETE FROM t WHERE id > (SELECT max(id) FROM t) - ?", random.randrange(9))
+                order(sqlite, *(f"{turn} {poll} {n}" for n in range(random.randrange(12))))
+                sent.update(items(reader))
+                assert {item for (item,) in sqlite("SELECT item FROM t")} <= sent
+        offsets = json.loads(json.dumps(reader.offsets))
+
+
+def test_few_rows_are_sent_again_and_the_offset_stays_small(sqlite, source):
+    shop(sqlite, *map(str, range(900)))
+    with source(sqlite, batch_max_rows=1_000) as reader:
+        assert len(reader.poll()) == 900 and len(reader.offsets[0][1]["marks"]) <= 11
+        sqlite("ALTER TABLE t ADD note TEXT")
+        sqlite("UPDATE t SET note = 'old' WHERE id < 100")
+        sqlite("DELETE FROM t WHERE id < 50 OR id = 900")
+        assert reader.poll() == []
+        sqlite("DELETE FROM t WHERE id > 890")
+        assert len(reader.poll()) < 30
+
+
+@pytest.mark.parametrize("settings", SOURCES[:3], ids=["table", "view", "query"])
+def test_no_row_is_sent_again_with_autoincrement(settings, sqlite, source):
+    shop(sqlite, "tea", "cake", key="AUTOINCREMENT")
+    sqlite("CREATE TABLE other (id INTEGER PRIMARY KEY)")
+    with source(sqlite, **settings) as reader:
+        reader.poll()
+        sqlite("UPDATE t SET item = 'soup'")
+        assert reader.poll() == []
+
+
+def test_an_offset_without_marks_gets_them(sqlite, source):
+    shop(sqlite, "tea", "cake")
+    with source(sqlite, offsets=[({"table": "t"}, {"incrementing": 2})]) as first:
+        assert first.poll() == []
+    sqlite("REPLACE INTO t VALUES (2, 'soup')")
+    with source(sqlite, offsets=first.offsets) as second:
+        assert items(second) == ["soup"]
 
 
 def test_ids_that_start_again_are_read_anew_but_not_after_a_delete(db, source, caplog):
@@ -156,14 +255,14 @@ def test_ids_that_start_again_are_read_anew_but_not_after_a_delete(db, source, c
     assert "the ids of t have started again below 3" in caplog.text
 
 
-def test_lower_ids_from_the_application_are_reported(db, source, caplog):
+def test_lower_ids_from_the_application_are_reported(db, source):
     db("CREATE TABLE t (id int PRIMARY KEY)")
     db("INSERT INTO t VALUES (9)")
     with source(db) as reader:
         reader.poll()
         db("UPDATE t SET id = 1")
         assert reader.poll() == []
-    assert "ids up to 9, the stored offset, are never read" in caplog.text
+    assert "ids up to 9, the stored offset, are never read" in str(reader.context.warnings)
 
 
 def test_a_null_that_comes_later_fails_the_task(db, source):

@@ -34,6 +34,7 @@ from typing import TYPE_CHECKING, Any
 from zlib import crc32
 
 from minikafka.connect.connector import Record, RetriableError, Source
+from minikafka.connect.exclusions import EXPRESSIONS, check_exclusions
 from minikafka.connect.originals import log
 from minikafka.engine.admin import NewTopic
 from minikafka.engine.admin.answers import ConfigSource, TopicDescription
@@ -134,7 +135,7 @@ class MirrorConfig(CommonConfig, kind="mirror"):
     def name_of_copy(self, topic: str) -> str | None:
         """None if the topic is not copied, for example because it has come from the target."""
         separator = self.replication_policy_separator
-        if not matches(topic, self.topics, self.topics_exclude):
+        if not matches("topics", topic, self.topics, self.topics_exclude):
             return None
         if self.replication_policy_class == IDENTITY:
             return topic
@@ -152,10 +153,13 @@ class CheckpointConfig(CommonConfig, kind="mirror"):
     sync_group_offsets_interval_seconds: int = int_(5, "How often offsets are copied.", at_least(1))
 
 
-def matches(name: str, included: Iterable[str], excluded: Iterable[str]) -> bool:
-    return any(re.fullmatch(each, name) for each in included) and not any(
-        re.fullmatch(each, name) for each in excluded
-    )
+def matches(setting: str, name: str, included: Sequence[str], excluded: Sequence[str]) -> bool:
+    if not any(re.fullmatch(each, name) for each in included):
+        return False
+    if any(re.fullmatch(each, name) for each in excluded):
+        return False
+    check_exclusions(f"{setting}.exclude", EXPRESSIONS, excluded, name)
+    return True
 
 
 class Progress(Mapping[str, Any]):
@@ -403,7 +407,7 @@ async def sync_groups(
         raise
     is_synced = {}
     for group in sorted(groups):
-        if not matches(group, config.groups, config.groups_exclude):
+        if not matches("groups", group, config.groups, config.groups_exclude):
             continue
         theirs = await source.list_consumer_group_offsets(group)
         wanted = {

@@ -221,6 +221,9 @@ class Capture:
                 is_done = yield from self._compare(now_ms)
                 # If an entry was added meanwhile, its removal would bring this version back.
                 self._compared = version if is_done and version == self._one(VERSION) else ""
+            # A table may have got its key and its rows since the comparison.
+            if (reason := self.catalog.overdue()) and version == self._one(VERSION):
+                raise self.catalog.refusal(reason)
             yield from self._follow()
         except (UndefinedTable, UndefinedColumn) as error:
             raise RetriableError(f"a table has changed while it was read: {error}") from None
@@ -299,7 +302,7 @@ class Capture:
             hint = ConfigError(f"{lost(reason)}; to keep the old rows, set skipped.operations=t")
             raise hint if is_removal else lost(reason)
         if reason:
-            self.warn(reason)
+            self.context.warn(reason)
 
     def _compare(self, now_ms: float) -> Generator[Record, None, bool]:
         """Publish and copy what is new, or fail if a copy would differ. False if it must wait."""
@@ -308,10 +311,14 @@ class Capture:
         for warning in catalog.withdraw(self._was_captured):
             self.context.warn(warning)
         published = {oid for oid, each in catalog.tables.items() if catalog.is_published(each)}
-        tables = catalog.publish(self._is_known, self._compared is None, not self.offset["lsn"])
+        tables = catalog.publish(self._is_known, is_first=not self.offset["lsn"])
         for table in tables:
             for reason in filters(table, catalog, self.config.skipped_operations):
                 self.context.warn(f"{reason}, so a copy can differ from its source")
+        for entry in catalog.unused_exclusions:
+            self.context.warn(f"{entry} in table.exclude.list matches no table")
+        for reason in catalog.left_out:
+            self.context.warn(reason)
         changed, intact = self._changed(tables), set()
         published |= {each.oid for each in tables if each.title in self.notes}
         if self.offset["lsn"] and published & changed.keys():
@@ -331,7 +338,7 @@ class Capture:
         if self._compared is None:
             for pattern in self.config.table_include_list:
                 if not any(matches((pattern,), each.title) for each in catalog.tables.values()):
-                    self.warn(f"no table matches {pattern} in table.include.list")
+                    self.context.warn(f"{pattern} in table.include.list matches no table")
         tables = [catalog.tables[oid] for oid in changed]
         plans = [(it, changed[it.oid], self._stale(it, it.oid in intact)) for it in tables]
         if not self.is_copy:
@@ -416,7 +423,7 @@ class Capture:
             self._refuse(None if is_intact else reason, is_removal=True)
             return [table]
         if not old and self.context.offset(self.partition | {"table": table.title}):
-            self.warn(f"{table.title} was captured before; its topic lacks the deletes since then")
+            self.context.warn(f"{table.title} was captured before; its topic may lack deletes")
         if "parts" in old:  # the offsets of earlier releases have no notes
             drift = Drift(old, table, self.catalog)
             if not is_intact:
@@ -611,6 +618,8 @@ class Capture:
                 keys = (catalog.relations.get(found.oid) or found).keys
         self._tables[oid] = None
         if catalog.wants(schema, name):
+            # The table may be newer than the last comparison.
+            catalog.check_exclusions(schema, name, is_known=f"{schema}.{name}" in self.notes)
             self._tables[oid] = table = self._table(schema, name, types, keys)
             table.found = found
         if note.get("keys") and {*keys} != {*note["keys"]} and not line[0].is_partitioned:

@@ -9,10 +9,12 @@ count if it has a generated column that the publication leaves out.
 A publication that lacks `publish_via_partition_root` names a partition in each change. If the
 settings choose that partition, it counts as a table of its own, as in Debezium.
 
-An unlogged table is left out with a warning, or is an error if `table.include.list` names it. So is
-a table that the user may not read or publish yet. At a start, a missing right to a table is an
-error, and at the connector's first start, so is a missing replica identity. `table.exclude.list`
-also excludes a table's partitions, unless they are named or already published.
+A chosen table that cannot be captured fails the task when it gets its first row, so a migration
+may create a table and then add its key or grant the rights to it. It is an error even without rows
+at the connector's first start, or if `table.include.list` names it without a wildcard. PostgreSQL
+replicates no unlogged or foreign table, so such a table is left out with a warning, unless it is
+named. `table.exclude.list` also excludes a table's partitions, unless they are named or already
+published.
 
     an administrator's publication     the task
     lacks a table                      fails if `table.include.list` names it without a wildcard,
@@ -39,8 +41,8 @@ from psycopg.errors import InsufficientPrivilege
 from psycopg.rows import kwargs_row
 from psycopg.sql import SQL, Identifier
 
-from minikafka.connect.connectors.exclusions import check_exclusion
 from minikafka.connect.connectors.postgres_config import PostgresConfig, matches
+from minikafka.connect.exclusions import EXPRESSIONS, check_exclusions
 from minikafka.engine.config import ConfigError
 
 Relation = Any
@@ -66,6 +68,8 @@ FROM pg_publication WHERE pubname = %s"""
 TERMS = """SELECT schemaname, tablename, to_jsonb(p) AS terms FROM pg_publication_tables p
 WHERE pubname = %s"""
 FILES = "SELECT relfilenode AS file, xmin::text AS writer FROM pg_class"
+HAS_ROWS = "SELECT FROM unnest(%s::oid[]) part WHERE pg_relation_size(part) > 0"
+"""It needs no right to the table, and also sees a row that was deleted again."""
 RELATIONS = """
 SELECT c.oid, nspname AS schema, relname AS name, nspname || '.' || relname AS title,
     c.oid || ' ' || nspname || '.' || relname AS label, relkind = 'p' AS is_partitioned,
@@ -136,7 +140,12 @@ class Catalog:
         self.relations: dict[int, Relation] = {}
         self.tables: dict[int, Relation] = {}
         """The relations that the settings choose."""
+        self.unused_exclusions: list[str] = []
+        """The entries of table.exclude.list that match no relation."""
         self.publication: Any = None
+        self.left_out: list[str] = []
+        """Why the last `publish` has omitted tables that are not meant to be replicated."""
+        self._waiting: list[tuple[Relation, str]] = []  # the others that it has omitted, and why
         self._has_created = False
         self._added: list[Relation] = []
 
@@ -162,6 +171,11 @@ class Catalog:
             self._omit_generated(each)
         roots = [each for each in self.relations.values() if not each.parent]
         self.tables = {each.oid: each for root in roots for each in self._choose(root)}
+        self.unused_exclusions = [
+            entry
+            for entry in self.config.table_exclude_list
+            if not any(matches((entry,), each.title) for each in self.relations.values())
+        ]
 
     def _omit_generated(self, table: Relation) -> None:
         """Leave out the generated columns that the log lacks, and note those of the identity."""
@@ -273,14 +287,11 @@ class Catalog:
             return False
         return True
 
-    def publish(
-        self, is_known: Callable[[Relation], bool], is_start: bool, is_first: bool
-    ) -> list[Relation]:
+    def publish(self, is_known: Callable[[Relation], bool], is_first: bool) -> list[Relation]:
         """Add the chosen tables to the publication, and return those that are captured."""
-        for pattern in self.config.table_exclude_list if is_first else ():
-            if not any(matches((pattern,), each.title) for each in self.relations.values()):
-                titles = [each.title for each in self.tables.values()]
-                check_exclusion("table.exclude.list", pattern, titles)
+        for table in self.tables.values():
+            self.check_exclusions(table.schema, table.name, is_known(table))
+        self.left_out, self._waiting = [], []
         missing: list[Relation] = []
         for table in self.tables.values():
             if self.adds and not self.is_published(table) and not self.obstacle(table):
@@ -292,20 +303,71 @@ class Catalog:
         if missing and not self.publication:
             self.cursor.execute(SQL(CREATE).format(Identifier(self.name), COMMENT))
             self._has_created = True
+        refusals = {}
         for each in missing:
             try:
                 self._alter("ADD", each)
                 self._added.append(each)
-            except InsufficientPrivilege as error:  # a new table must not stop the others
-                if is_start:
-                    raise
-                self.warn(f"{each.title} cannot be published: {error}")
+            except InsufficientPrivilege as error:
+                refusals[each.oid] = f"{each.title} cannot be published: {error}"
         if missing:
             self.read()
-        is_strict = is_start and self.adds and bool(is_first or self.config.table_include_list)
-        return [
-            it for it in self.tables.values() if self._admits(it, is_known, is_start, is_strict)
-        ]
+        captured = []
+        for table in self.tables.values():
+            reason = self._hindrance(table, is_known(table), refusals)
+            if reason is None:
+                captured.append(table)
+            elif is_known(table):
+                raise lost(reason)
+            else:
+                self._omit(table, reason, is_first)
+        return captured
+
+    def _hindrance(self, table: Relation, is_known: bool, refusals: dict[int, str]) -> str | None:
+        """Why the table cannot be captured now."""
+        if reason := self.obstacle(table):
+            return reason
+        if not self.is_published(table):
+            refused = (refusals[it.oid] for it in (table, *table.parts) if it.oid in refusals)
+            return next(refused, f"the publication {self.name} does not have {table.title}")
+        if self.config.snapshot_mode == "initial" and not is_known and not table.is_readable:
+            return f"the user may not read all rows of {table.title}"
+        return None
+
+    def _omit(self, table: Relation, reason: str, is_first: bool) -> None:
+        is_logged = any(each.is_logged for each in table.parts)
+        is_expected = is_logged and (self.adds or self.is_published(table))
+        if self.is_named(table) or (is_expected and is_first):
+            raise self.refusal(reason)
+        if is_expected:
+            self._waiting.append((table, reason))
+        elif table.parts:
+            self.left_out.append(f"{reason}, so it is left out")
+
+    def overdue(self) -> str | None:
+        """The reason why a table that has got rows is not captured, if there is such a table."""
+        for table, reason in self._waiting:
+            if self.cursor.execute(HAS_ROWS, ([each.oid for each in table.parts],)).rowcount:
+                return reason
+        return None
+
+    def refusal(self, reason: str) -> ConfigError:
+        hint = "" if self.config.table_include_list else "; table.exclude.list can leave it out"
+        return ConfigError(reason + hint)
+
+    def check_exclusions(self, schema: str, name: str, is_known: bool) -> None:
+        """Raise ConfigError if an entry is meant to exclude this chosen table, but does not.
+
+        `audit.*` is right for a schema, so it counts against `public.audit_log` only if it matches
+        no table, and never once that table is captured.
+        """
+        config, title = self.config, f"{schema}.{name}"
+        check = partial(check_exclusions, any_case=True)
+        check("schema.exclude.list", EXPRESSIONS, config.schema_exclude_list, schema)
+        syntax = f"{EXPRESSIONS}, for schema.table"
+        check("table.exclude.list", syntax, config.table_exclude_list, title)
+        if not is_known:
+            check("table.exclude.list", syntax, self.unused_exclusions, title, name)
 
     def undo(self) -> None:
         """Undo `publish`. The connector's own publication may also be left from a killed task."""
@@ -316,25 +378,6 @@ class Catalog:
         else:
             for each in self._added:
                 self._alter("DROP", each)
-
-    def _admits(
-        self, table: Relation, is_known: Callable[[Any], bool], is_start: bool, is_strict: bool
-    ) -> bool:
-        if not (reason := self.obstacle(table)) and self.is_published(table):
-            needs_copy = self.config.snapshot_mode == "initial" and not is_known(table)
-            if table.is_readable or not needs_copy or (is_start and not table.parent):
-                return True
-            reason = f"the user may not read all rows of {table.title}"
-        is_listed = is_strict and not table.parent
-        is_refused = is_listed and all(each.is_logged for each in table.parts) and table.parts
-        reason = reason or f"the publication {self.name} does not have {table.title}"
-        if is_known(table):
-            raise lost(reason)
-        if is_refused or self.is_named(table):
-            hint = "" if self.config.table_include_list else "; table.exclude.list can leave it out"
-            raise ConfigError(reason + hint)
-        self.warn(f"{reason}, so it is left out")
-        return False
 
     def _alter(self, verb: str, table: Relation) -> None:
         names = Identifier(self.name), SQL(verb), Identifier(table.schema, table.name)

@@ -27,6 +27,7 @@ A NULL in the mode's columns fails the task, unless `validate.non.null=false` sk
 is read only after the second of its timestamp has ended. Local times repeat when daylight saving
 time ends, so prefer UTC. SQLite compares timestamps as text, so a column needs one format and one
 zone. A sequence that starts again goes unnoticed if it passes the offset before the next poll.
+sql_marks.py handles the ids that SQLite reuses.
 
 Differs: The JDBC source's times have microseconds and Debezium's types, unless
 `timestamp.granularity` is set.
@@ -66,9 +67,10 @@ from minikafka.connect.connectors.columns import (
     topic_of,
 )
 from minikafka.connect.connectors.database_configs import SqlSourceConfig
-from minikafka.connect.connectors.exclusions import check_exclusion
 from minikafka.connect.connectors.sql import Database, quoted
+from minikafka.connect.connectors.sql_marks import Marks, checksum, marked_columns, with_mark
 from minikafka.connect.converters import EPOCH, MICROSECOND, STRING
+from minikafka.connect.exclusions import NAMES, check_exclusions
 from minikafka.connect.originals import log
 from minikafka.connect.schema import Schema
 from minikafka.engine.config import ConfigError, most_similar
@@ -85,11 +87,8 @@ POSTGRES_COUNTER = """SELECT pg_sequence_last_value(name)
     FROM pg_get_serial_sequence(quote_ident(:schema) || '.' || quote_ident(:table), :column) name
     WHERE has_sequence_privilege(name, 'SELECT, USAGE')"""
 SQLITE_COUNTER = "SELECT seq FROM sqlite_sequence WHERE name = :table"
-SQLITE_KEY = """SELECT max(sql LIKE '%autoincrement%') FROM sqlite_master WHERE :table = '' OR
-    name = :table AND :column || ' integer' =
-        (SELECT group_concat(name || ' ' || lower(type)) FROM pragma_table_info(:table) WHERE pk)"""
-"""Whether the column has AUTOINCREMENT, or NULL unless SQLite chooses its values. For a query,
-whether any table has it."""
+SQLITE_COUNTS = """SELECT 1 FROM sqlite_master it, pragma_table_info(:table) key
+    WHERE it.name = :table AND sql LIKE '%autoincrement%' AND pk AND key.name = :column"""
 
 Place = tuple[str, str | None, str]
 """A topic without its prefix, and the schema and the table that feed it."""
@@ -137,11 +136,12 @@ class Poller(Database):
         config, pattern = self.config, {"pattern": self.config.schema_pattern or None}
         query = SQLITE_CATALOG if self.is_sqlite else POSTGRES_CATALOG
         catalog = [Entry(*row) for row in self.connection.execute(sa.text(query), pattern)]
-        banned, unknown = set(), []
+        banned, unused = set(), []
         for name in config.table_blacklist:
             banned |= (found := self._find(name, catalog) or self._find(name, catalog, True))
             if not found:
-                unknown.append(name)
+                unused.append(name)
+                self.context.warn(f"{name} in table.blacklist matches no table")
         chosen = [(name, it) for name in config.table_whitelist for it in self._need(name, catalog)]
         if not config.table_whitelist:
             chosen = [(it.name, it) for it in catalog if it.is_table and it.is_wanted]
@@ -158,15 +158,9 @@ class Poller(Database):
                 )
             if not chosen:
                 self.warn_once("there is no table to read")
-        for name in unknown:  # a table that was dropped, or that comes later, does no harm
-            unread = [
-                other
-                for other, entry in chosen
-                if entry not in banned and not self.context.offset({"table": other})
-            ]
-            check_exclusion("table.blacklist", name, unread)
         by_topic: dict[str, tuple[str, Entry]] = {}
         for name, entry in [pair for pair in chosen if pair[1] not in banned]:
+            check_exclusions("table.blacklist", NAMES, unused, *entry.spellings(), any_case=True)
             # A topic is spelt as in table.whitelist, because sinks name it so.
             spelt = name[-len(entry.name) :]
             table = spelt if spelt.lower() == entry.name.lower() else entry.name
@@ -202,23 +196,37 @@ class Poller(Database):
 
     def _read(self, name: str, place: Place, end: datetime) -> Iterator[Record]:
         topic, schema, table = place
-        source, shape = self._describe(schema, table)
+        source, shape, declared = self._describe(schema, table)
         order = self._order(source, schema, table)
         partition = {"table": name} if name else {"query": "query"}
         self._check_nulls(source, order)
         if name not in self._offsets:
             self._offsets[name] = self.context.offset(partition)
-        ids = order["incrementing"] if self.config.mode == "incrementing" else None
-        if ids is not None and self._has_restarted(place, ids, self._offsets[name]):
-            self._offsets[name] = None
         query = sa.select(source, *(each.label(None) for each in order.values()))
         query = query.where(*(each.is_not(None) for each in order.values()))
-        if order and (last := self._offsets[name]):
-            if last.keys() != order.keys():
-                raise ConfigError(f"the stored offset {last} belongs to another mode")
-            bounds = [sa.bindparam(None, last[key], sa.types.NullType()) for key in order]
-            query = query.where(sa.tuple_(*order.values()) > sa.tuple_(*bounds))
-        rows, width = self._rows(query.order_by(*order.values())), len(shape.columns)
+        query, width = query.order_by(*order.values()), len(shape.columns)
+        if order and (last := self._offsets[name]) and last.keys() - {"marks"} != order.keys():
+            raise ConfigError(f"the stored offset {last} belongs to another mode")
+        marked: list[int] = []
+        if self.config.mode == "incrementing":
+            ids = order["incrementing"]
+            if self.is_sqlite:
+                text = self.config.query
+                marked = marked_columns(self.connection, table, text, ids.name, declared)
+            if not marked and self._has_restarted(place, ids, self._offsets[name]):
+                self._offsets[name] = None
+        last = self._offsets[name] or {}
+        if marked:
+            marks, rows = self._after_marks(query, ids, last, marked)
+            start = {"incrementing": marks[0][0], "marks": marks} if marks else {}
+            if start != last:
+                self._offsets[name] = start
+                yield Record(None, None, source_partition=partition, source_offset=start)
+        else:
+            if order and last:
+                bounds = [sa.bindparam(None, last[key], sa.types.NullType()) for key in order]
+                query = query.where(sa.tuple_(*order.values()) > sa.tuple_(*bounds))
+            rows = self._rows(query)
         if "timestamp" in order:
             rows = takewhile(lambda row: self._time_of(row[width]) < end, rows)
         topic = self.config.topic_prefix + topic
@@ -232,12 +240,40 @@ class Poller(Database):
                 offset = self._offsets[name] = dict(zip(order, row[width:], strict=True))
                 if "incrementing" in offset:
                     offset["incrementing"] = self._id_of(offset["incrementing"])
+                if marked:
+                    marks = with_mark(marks, offset["incrementing"], checksum(row, marked))
+                    offset["marks"] = marks
             yield Record(
                 topic, value, None, value_schema, source_partition=partition, source_offset=offset
             )
 
-    def _describe(self, schema: str | None, table: str) -> tuple[Any, Shape]:
-        """What to select from, and its columns."""
+    def _after_marks(
+        self,
+        query: sa.Select[*tuple[object, ...]],
+        ids: sa.ColumnElement[int],
+        last: dict[str, Any],
+        marked: list[int],
+    ) -> tuple[Marks, Iterator[Any]]:
+        """The marks from the newest unchanged row on, and the rows after that one.
+
+        One statement reads both, so the marked row cannot be replaced in between.
+        """
+        marks: Marks = [(id, total) for id, total in last.get("marks", ())]
+        if last and (not marks or marks[0][0] != last["incrementing"]):
+            marks = []  # an operator or an earlier release has written the offset
+            for row in self._rows(query.where(ids <= last["incrementing"])):
+                marks = with_mark(marks, self._id_of(row[-1]), checksum(row, marked))
+        for at, (id, total) in enumerate(marks):
+            rows = self._rows(query.where(ids >= id))
+            for row in rows:  # in a query, several rows can have this id
+                if row[-1] != id:
+                    break
+                if checksum(row, marked) == total:
+                    return marks[at:], (each for each in rows if each[-1] != id)
+        return [], self._rows(query)
+
+    def _describe(self, schema: str | None, table: str) -> tuple[Any, Shape, list[str]]:
+        """What to select from, its columns, and their declared types."""
         run, query = self.connection.execute, self.config.query.rstrip("; \n").replace(":", r"\:")
         if table:
             source: Any = sa.table(quoted(table), schema=schema and quoted(schema))
@@ -257,7 +293,8 @@ class Poller(Database):
         for name, (its, _) in columns.items():
             if difference := self._difference(its, declared[name]):
                 self.warn_once(f"{table or 'the query'}.{name} is sent {difference}")
-        return sa.select(*names).select_from(source).subquery(), Shape(table or None, columns)
+        selected = sa.select(*names).select_from(source).subquery()
+        return selected, Shape(table or None, columns), list(declared.values())
 
     def _column(self, declared: str) -> Column:
         """A column's schema and parser, as numeric.mapping and timestamp.granularity ask."""
@@ -332,18 +369,13 @@ class Poller(Database):
         A reused id is below the offset, so its row would never be read. To fail would not help: a
         restart after the new ids have passed the offset would hide the gap.
         """
-        scalar, table = self.connection.scalar, place[2] or "the query"
+        scalar, table = self.connection.scalar, place[2]
         values = {"schema": place[1], "table": place[2], "column": ids.name}
-        counts = scalar(sa.text(SQLITE_KEY), values) if self.is_sqlite else bool(place[2])
-        if self.is_sqlite and counts == 0:
-            self.warn_once(
-                f"{table}.{ids.name} lacks AUTOINCREMENT. After the newest row is deleted, "
-                "SQLite gives its id to the next row, which is then never read"
-            )
         last = (offset or {}).get("incrementing")
-        if last is None or not place[2]:  # a query may well leave out the rows that it has sent
+        if last is None or not table:  # a query may well leave out the rows that it has sent
             return False
         query = SQLITE_COUNTER if self.is_sqlite else POSTGRES_COUNTER
+        counts = not self.is_sqlite or scalar(sa.text(SQLITE_COUNTS), values)
         counter = scalar(sa.text(query), values) if counts else None
         if (counter or 0) >= last or (raw := scalar(sa.select(sa.func.max(ids)))) is None:
             return False
@@ -352,7 +384,7 @@ class Poller(Database):
             return True
         if counter is not None or self._id_of(raw) < last:
             why = f"Rows with ids up to {last}, the stored offset, are never read"
-            self.warn_once(f"the next id of {table} may be below those that were read. {why}")
+            self.context.warn(f"the next id of {table} may be below those that were read. {why}")
         return False
 
     def _is_negative(self, raw: Any) -> bool:
