@@ -11,6 +11,7 @@ from .engine.config import ConfigError as ConfigError
 from .engine.consumer.consumer import Consumer as Consumer
 from .engine.consumer.consumer import Wakeup as Wakeup
 from .engine.consumer.member import CommitFailed as CommitFailed
+from .engine.consumer.member import FencedInstanceId as FencedInstanceId
 from .engine.consumer.member import RebalanceInProgress as RebalanceInProgress
 from .engine.consumer.membership import SubscriptionPattern as SubscriptionPattern
 from .engine.disk.files import RealFiles as RealFiles

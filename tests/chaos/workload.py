@@ -34,7 +34,7 @@ from functools import partial
 from typing import Any
 
 from minikafka.engine.consumer.consumer import Consumer
-from minikafka.engine.consumer.member import State
+from minikafka.engine.consumer.member import FencedInstanceId, State
 from minikafka.engine.consumer.membership import SubscriptionPattern
 from minikafka.engine.producer.producer import DeliveryFuture, Producer
 from minikafka.lab.experiments.search.invariants import Violation
@@ -189,6 +189,7 @@ class Workload:
 
         def noted(generation: int | None, offsets: Any, error: KafkaError | None) -> None:
             if error is not None:
+                _check_fencing(name, error)
                 self._uncommitted.add(name)
                 return
             if offsets:
@@ -203,6 +204,7 @@ class Workload:
         except KafkaError as error:
             if error.code not in ID_IN_USE:
                 raise
+            _check_fencing(name, error)
             self.change_group(Fault(0, "vanish", name))
             consumer, records = self.reader(name, consumer.config.group_protocol), []
         self._check_rejoining(name, consumer)
@@ -239,6 +241,12 @@ class Workload:
             case "vanish", True:
                 host: Any = self.consumers.pop(name).host
                 host.kill()
+
+
+def _check_fencing(name: str, error: KafkaError) -> None:
+    """A loop goes on after CommitFailed, so a member that can never rejoin needs its own error."""
+    if (error.code is ErrorCode.FENCED_INSTANCE_ID) != isinstance(error, FencedInstanceId):
+        raise Violation(f"FatalFencing: {name} gets {error!r}")
 
 
 def _ending_generation(consumer: Consumer) -> int | None:

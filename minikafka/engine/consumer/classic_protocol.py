@@ -335,7 +335,7 @@ class ClassicMembership(Membership):
             body.members = [MemberIdentity(member_id, reason=reason)]
         return body
 
-    def _become_lost(self, error: CommitFailed) -> CommitFailed:
+    def _become_lost(self, error: KafkaError) -> KafkaError:
         member_id = self.member_id
         super()._become_lost(error)
         if error.code is ErrorCode.ILLEGAL_GENERATION:

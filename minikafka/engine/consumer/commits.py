@@ -372,10 +372,13 @@ class Commits(_Tasks[OffsetCommitResponse, OffsetCommitResponsePartition]):
         return self._sender != (self.member.member_id, self.member.generation)
 
     def failure(self, now: int, tp: TopicPartition, code: ErrorCode) -> KafkaError:
-        if self._is_refused(code):
+        is_fenced = code is ErrorCode.FENCED_INSTANCE_ID
+        if self._is_refused(code) and (self._has_rejoined() or not is_fenced):
             return self.member.rebalance_error()
         if code in NOT_A_MEMBER and not self._has_rejoined():
             return self._on_removed(code)
+        if is_fenced:  # a heartbeat has brought the news first
+            return self.member.removal_error()
         is_denied = code is ErrorCode.GROUP_AUTHORIZATION_FAILED
         where = f"{tp} in group {self.member.group_id}" if is_denied else tp
         return KafkaError(code, f"cannot commit the offset for {where}: {code.description}")

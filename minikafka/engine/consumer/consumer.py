@@ -65,7 +65,7 @@ ITERATION_POLL_MS = 1_000
 """The longest time that the iterator waits in one poll."""
 
 CLOSE_TIMEOUT_MS = 30_000
-"""How long `close` waits for the brokers, as in Kafka."""
+"""How long `close` waits for the brokers at most, as in Kafka."""
 
 NOTHING_TO_READ = (
     "nothing is assigned; call assign([('my-topic', 0)]) first, or set group.id and call "
@@ -313,7 +313,8 @@ class Consumer(Lookups):
 
         A poll loop has to expect two errors, and can go on after both. `RebalanceInProgress` means
         that the consumer is rejoining its group, as a cooperative member does while it reads.
-        `CommitFailed` means that it is no longer a member. Other failures raise `KafkaError`.
+        `CommitFailed` means that it is no longer a member. Other failures raise `KafkaError`, such
+        as the fatal `FencedInstanceId`.
         """
         done: Pending[None] = Pending()
         self._commit(
@@ -676,7 +677,8 @@ class Consumer(Lookups):
     async def close(self, timeout_ms: float = CLOSE_TIMEOUT_MS) -> None:
         """Leave the group and close the consumer, committing first if `enable.auto.commit` is on.
 
-        Waits up to `timeout_ms` for the brokers. It is safe to call more than once.
+        Waits for the brokers up to `timeout_ms` or `request.timeout.ms`, whichever is shorter. It
+        is safe to call more than once.
 
         If you call `close` directly, the automatic commit covers every record that `poll` returned,
         whether or not you processed it. A `with` block also closes the consumer, but if the block
@@ -688,7 +690,7 @@ class Consumer(Lookups):
         """
         if self._closed:
             return
-        left_ms = milliseconds(timeout_ms)
+        left_ms = min(milliseconds(timeout_ms), self.config.request_timeout_ms)
         try:
             left_ms = await self._leave_group(left_ms)
         except WorldStopped:

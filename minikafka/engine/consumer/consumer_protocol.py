@@ -275,7 +275,8 @@ class ConsumerMembership(Membership):
         self._heartbeat_at = now + self.node.backoff.delay_us(self._attempts, self.node.random)
         self._attempts += 1
         self.coordinator.on_error(code)
-        if code in NOT_A_MEMBER and self.state is not State.JOINING:
+        is_fenced = code is ErrorCode.FENCED_INSTANCE_ID
+        if is_fenced or (code in NOT_A_MEMBER and self.state is not State.JOINING):
             self.on_removed(code)
         elif not code.retriable:
             why = f"group {self.group_id} rejected this consumer: {message or code.description}"

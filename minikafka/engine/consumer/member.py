@@ -32,6 +32,15 @@ class CommitFailed(KafkaError):
     """
 
 
+class FencedInstanceId(KafkaError):
+    """Raised when another consumer has replaced this one by using the same `group.instance.id`.
+
+    This error is fatal: every later `poll` and `commit` raises it again, because rejoining would
+    fence the other consumer in turn. Close the consumer. This corresponds to
+    `FencedInstanceIdException` in the Java client.
+    """
+
+
 class RebalanceInProgress(KafkaError):
     """Raised when a commit is refused because the consumer is still joining its group.
 
@@ -74,6 +83,8 @@ class GroupMember:
         why = f"group {self.group_id} is rebalancing; call poll, and then commit again"
         return RebalanceInProgress(ErrorCode.REBALANCE_IN_PROGRESS, why)
 
-    def removal_error(self) -> CommitFailed:
+    def removal_error(self) -> KafkaError:
+        if isinstance(self._commit_error, FencedInstanceId) and self.state is State.LOST:
+            return self._commit_error
         why = f"group {self.group_id} removed this consumer before the commit reached it"
         return CommitFailed(ErrorCode.UNKNOWN_MEMBER_ID, why)

@@ -29,7 +29,13 @@ from minikafka.engine.client.connections import Connection
 from minikafka.engine.consumer.assignors import NO_GENERATION
 from minikafka.engine.consumer.commits import Commits, Committed
 from minikafka.engine.consumer.fetcher import FetcherNode
-from minikafka.engine.consumer.member import COORDINATOR_LANE, CommitFailed, GroupMember, State
+from minikafka.engine.consumer.member import (
+    COORDINATOR_LANE,
+    CommitFailed,
+    FencedInstanceId,
+    GroupMember,
+    State,
+)
 from minikafka.node import MS, NEVER
 from minikafka.wire.errors import ErrorCode, KafkaError
 
@@ -217,9 +223,9 @@ class Membership(GroupMember, ABC):
     def _maybe_raise(self) -> None:
         error = self._error or self.coordinator.take_error()
         if error is not None:
-            if error.code is not ErrorCode.FENCED_INSTANCE_ID:  # the next poll raises it again
+            if not isinstance(error, FencedInstanceId):  # the next poll raises it again
                 self._error = None
-            raise error
+            raise error.with_traceback(None)
 
     def _maybe_rebalance(self, now: int) -> None:
         """Take the steps that are allowed only during poll."""
@@ -276,7 +282,7 @@ class Membership(GroupMember, ABC):
         )
 
     # --- leaving, and being removed --------------------------------------------------------
-    def on_removed(self, code: ErrorCode) -> CommitFailed:
+    def on_removed(self, code: ErrorCode) -> KafkaError:
         """Handle a response saying this consumer is not a member. Returns the error to raise."""
         group = f"group {self.group_id}"
         if not self.is_subscribed:
@@ -287,20 +293,19 @@ class Membership(GroupMember, ABC):
                 f"another consumer has joined {group} with the same group.instance.id "
                 f"({self.instance_id}) and has replaced this one; give each its own id"
             )
-        else:
-            why = (
-                f"{group} has removed this consumer and given its partitions to other members. "
-                "Either poll was not called within max.poll.interval.ms "
-                f"({self.config.max_poll_interval_ms}), or no heartbeat arrived within "
-                f"{self._session_config()}. The next poll rejoins the group"
-            )
+            self._error = FencedInstanceId(code, why)
+            return self._become_lost(self._error)
+        why = (
+            f"{group} has removed this consumer and given its partitions to other members. "
+            "Either poll was not called within max.poll.interval.ms "
+            f"({self.config.max_poll_interval_ms}), or no heartbeat arrived within "
+            f"{self._session_config()}. The next poll rejoins the group"
+        )
         return self._become_lost(CommitFailed(code, why))
 
-    def _become_lost(self, error: CommitFailed) -> CommitFailed:
+    def _become_lost(self, error: KafkaError) -> KafkaError:
         self._former = self.identity()
         self._forget_member()
-        if error.code is ErrorCode.FENCED_INSTANCE_ID:
-            self._error = error
         self._commit_error = error
         self.removals += 1
         self._on("removed")
@@ -445,7 +450,7 @@ class Membership(GroupMember, ABC):
         for topic in self.topics:
             info = self.node.metadata.topics.get(topic)
             if info is not None and info.error is not None and not info.error.retriable:
-                self._error = info.error
+                self._error = self._error or info.error
 
     # --- protocol-specific methods ---------------------------------------------------------
     @abstractmethod

@@ -19,7 +19,7 @@ import minikafka as mk
 from minikafka.engine.admin import Admin, NewTopic
 from minikafka.engine.client.arguments import OffsetAndMetadata, TopicPartition
 from minikafka.engine.consumer.consumer import Consumer, Wakeup
-from minikafka.engine.consumer.membership import CommitFailed
+from minikafka.engine.consumer.member import CommitFailed, FencedInstanceId
 from minikafka.engine.consumer.records import ConsumerRecord
 from minikafka.engine.launch.serve import local_broker
 from minikafka.engine.producer.producer import Producer
@@ -210,7 +210,7 @@ def test_a_replaced_static_member_does_no_harm_when_it_closes(group: Group) -> N
     group.member(group_instance_id="one")
     group.poll(until=lambda: group.shares() == [4])
     group.pause(100)
-    with pytest.raises(CommitFailed, match=r"same group\.instance\.id \(one\)"):
+    with pytest.raises(FencedInstanceId, match=r"same group\.instance\.id \(one\)"):
         old.poll(1_000)
     old.close()
     group.send(4)

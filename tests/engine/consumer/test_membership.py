@@ -21,6 +21,7 @@ from minikafka.engine.consumer.assignors import (
 )
 from minikafka.engine.consumer.classic_protocol import TRANSITIONS
 from minikafka.engine.consumer.config import ConsumerConfig
+from minikafka.engine.consumer.member import FencedInstanceId
 from minikafka.engine.consumer.membership import CommitFailed, ListenerCall, Membership, State
 from minikafka.engine.consumer.node import ConsumerNode
 from minikafka.node import MS, Request
@@ -542,7 +543,7 @@ def test_a_replaced_static_member_does_not_join_again() -> None:
     b = member(T0, group_instance_id="i")
     b.beat(ErrorCode.FENCED_INSTANCE_ID)
     for _ in range(3):
-        with pytest.raises(CommitFailed, match=r"group\.instance\.id \(i\)"):
+        with pytest.raises(FencedInstanceId, match=r"group\.instance\.id \(i\)"):
             b.poll()
     assert b.take(JoinGroupRequest) == []
 
