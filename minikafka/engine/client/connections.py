@@ -31,8 +31,8 @@ connection is used for one Metadata request and then replaced by one to the same
 A broker that throttles a client responds with a `throttle_time_ms`, and does not read from that
 connection for that long. The client sends nothing during that time (KIP-219), because requests
 would time out before they are read. Requests sent earlier may still time out. The client then
-reconnects and resends the request, and the broker handles both copies. Without idempotence, records
-are written twice.
+reconnects and resends the request, and the broker handles both copies (runtime/loop.py). Without
+idempotence, records are written twice.
 
 **The wrong protocol.** A listener that expects another protocol only closes the connection, as one
 that is shutting down does. If that happens twice before any request has succeeded, the next
@@ -78,6 +78,9 @@ if TYPE_CHECKING:
 
 SILENCE_US = 4_000 * MS
 """A broker that takes longer than this to respond may have stopped."""
+
+LONG_POLLS = ("Fetch", "JoinGroup", "SyncGroup")
+"""A healthy broker holds these requests until it has something to say."""
 
 NO_SECURITY = SecurityConfig.of()
 SASL_HANDSHAKE = 17
@@ -299,12 +302,12 @@ class Connections:
             connection = self.by_address[address, lane] = Connection(address, lane)
         return connection
 
-    def connecting(self) -> list[str]:
-        """The addresses with a connection attempt in progress."""
+    def awaited(self) -> list[str]:
+        """The addresses that owe a prompt response, including those that are being connected to."""
         return [
             connection.address
             for connection in list(self.by_address.values())
-            if connection.channel is not None and connection.versions is None
+            if any(call.what not in LONG_POLLS for call in list(connection.in_flight)[:1])
         ]
 
     def send[R: schema.Message](

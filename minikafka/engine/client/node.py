@@ -104,7 +104,7 @@ class ClientNode(Node):
         self.send = connections.send
         self.receive = connections.receive  # type: ignore[method-assign]
         self.wake_at = connections.wake_at
-        self.connecting_to = connections.connecting
+        self.awaited_addresses = connections.awaited
 
     def work(self, now: int) -> None:
         """Send whatever can be sent, and call `wake_at` for work that has to wait."""

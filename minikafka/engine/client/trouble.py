@@ -10,8 +10,8 @@ waiting or has been made since the problem began, or records are awaiting delive
 therefore logs nothing when its broker stops. A closed connection is not a problem if reconnecting
 works, since brokers close idle connections.
 
-Simulated clients issue no warnings. Their errors name an address only if a broker advertises it
-without listening there, because the user's own faults explain why the others are unreachable.
+Simulated clients issue no warnings, but their errors are the same. Every timeout ends with the
+brokers that the client cannot reach, or whose response it is waiting for.
 """
 
 from __future__ import annotations
@@ -29,25 +29,29 @@ if TYPE_CHECKING:
 PROPAGATION_US = 1_000 * MS
 """How long a new topic may take to reach all brokers. There is no warning before that."""
 
+STALE_US = 5_000 * MS
+"""A client does not retry a broker that it does not need, so older failures show their age."""
+
 
 class _Issue:
     """One problem."""
 
-    __slots__ = ("calls", "since", "was_issued", "why")
+    __slots__ = ("calls", "failed_at", "since", "was_issued", "why")
 
     def __init__(self, since: int, calls: int) -> None:
         self.since = since
         self.calls = calls  # `Trouble.calls` at that time
         self.was_issued = False
-        self.why = ""
+        self.why = ""  # why the last attempt has failed, if one has
+        self.failed_at = since
 
 
 class Trouble:
     """The current problems. Its `str()` is appended to errors that they may have caused."""
 
     __slots__ = (
-        "_absent", "_node", "calls", "mistakes", "no_coordinator", "refusal", "unreachable",
-        "waiting", "warn",
+        "_absent", "_node", "_reached_at", "calls", "mistakes", "no_coordinator", "refusal",
+        "unreachable", "waiting", "warn",
     )  # fmt: skip
 
     def __init__(self, node: ClientNode) -> None:
@@ -62,6 +66,7 @@ class Trouble:
         self._node = node
         self.unreachable: dict[str, _Issue] = {}
         """Unresponsive brokers, by address."""
+        self._reached_at = 0  # the latest response from any broker while one is unreachable
         self.mistakes: dict[str, str] = {}
         """Which broker wrongly advertises an address, as a clause. Only the simulator sets this."""
         self.no_coordinator = ""
@@ -69,27 +74,34 @@ class Trouble:
         self._absent: dict[str, _Issue] = {}  # missing topics and partitions, by description
 
     def __str__(self) -> str:
-        hint = self.no_coordinator and f"; {self.no_coordinator}"
-        if self.warn is None:
-            return hint + "".join(f"; {mistake}" for mistake in self.mistakes.values())
+        silent = self._node.awaited_addresses()
+        clauses = {address: f"no response from {address} yet" for address in silent}
         # `list` copies in one step, since the caller may not hold the lock.
-        reasons = dict.fromkeys(self._node.connecting_to(), "no response yet")
-        reasons |= {address: issue.why for address, issue in list(self.unreachable.items())}
-        return hint + "".join(f"; {address}: {why}" for address, why in reasons.items())
+        for address, issue in list(self.unreachable.items()):
+            age_us = self._reached_at - issue.failed_at
+            if not issue.why:
+                clauses[address] = f"no response from {address} yet"
+            elif age_us < STALE_US or address in silent:
+                clauses[address] = f"cannot reach {address} ({issue.why})"
+            else:
+                clauses[address] = f"could not reach {address} {age_us / 1e6:.0f} s ago"
+        clauses |= self.mistakes
+        return "".join(f"; {each}" for each in (self.no_coordinator, *clauses.values()) if each)
 
     def cannot_reach(self, now: int, address: str, reason: str, is_quiet: bool = False) -> None:
         issue = self.unreachable.setdefault(address, _Issue(now, self.calls))
         issue.why = reason.removeprefix(f"cannot connect to {address}: ")
+        issue.failed_at = now
         if not is_quiet and (self.refusal is None or self._node.has_work()):
             self._maybe_warn(issue, f"cannot reach {address} ({issue.why}); trying again")
 
     def waits(self, now: int, since: int, address: str) -> None:
         """Record that a response is overdue."""
         issue = self.unreachable.setdefault(address, _Issue(since, self.calls))
-        issue.why = issue.why or "no response yet"
         self._maybe_warn(issue, f"no response from {address} yet; still waiting")
 
     def reached(self, now: int, address: str) -> None:
+        self._reached_at = now
         issue = self.unreachable.pop(address, None)
         if issue is not None and issue.was_issued:
             self.report(f"{address} is responding again after {(now - issue.since) / 1e6:.1f} s")

@@ -368,8 +368,6 @@ class Producer(Facade):
                 if info is not None and self.config.max_block_ms:
                     metadata.forget(topic)
                 what = f"topic {topic} is unknown"
-                if self._trouble.unreachable and self._trouble.warn is None:  # or it says so itself
-                    more = f"; {', '.join(self._trouble.unreachable)} cannot be reached"
             elif (missing := metadata.missing(topic, partition or 0)) is not None:
                 what = missing.message
             else:
@@ -686,9 +684,10 @@ class Producer(Facade):
             if isinstance(error, KeyboardInterrupt) and not in_own_thread:
                 raise  # Ctrl-C is meant for the program, not for this callback
             self._node.emit("callback_failed", error=repr(error))
-            if not self._is_real:
+            if self._is_real:
+                warn(self.name, f"a callback of {future} raised {error!r}", error)
+            else:  # it fails the run
                 self._host._report(error)  # type: ignore[attr-defined]
-            warn(self.name, f"a callback of {future} raised {error!r}", error)
 
 
 def _as_bytes(what: str, given: object, serializer: Serializer | None = None) -> bytes:

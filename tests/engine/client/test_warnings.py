@@ -125,7 +125,7 @@ def test_a_topic_that_is_waited_for_is_named(
 def test_an_error_says_which_broker_could_not_be_reached() -> None:
     with (
         Admin("127.0.0.1:1", default_api_timeout_ms=300) as admin,
-        pytest.raises(KafkaError, match=r"in time.*; 127\.0\.0\.1:1: Connection refused"),
+        pytest.raises(KafkaError, match=r"; cannot reach 127\.0\.0\.1:1 \(Connection refused\)"),
     ):
         admin.list_topics()
 
@@ -145,7 +145,7 @@ def test_an_error_names_the_address_that_has_not_answered() -> None:
     """The server accepts connections but never responds, like a broker loading a large log."""
     with socket.create_server(("127.0.0.1", 0)) as silent:
         address = f"127.0.0.1:{silent.getsockname()[1]}"
-        wanted = f"{address}: no response yet"
+        wanted = f"no response from {address} yet"
         admin = Admin(address, default_api_timeout_ms=300)
         with admin, pytest.raises(KafkaError, match=wanted):
             admin.list_topics()

@@ -336,5 +336,5 @@ def test_a_loop_that_sleeps_is_warned_at_once_and_gets_its_record_soon(sim):
 
 def test_a_send_to_a_dead_broker_names_it(sim):
     sim.broker_hosts()[0].kill()
-    with pytest.raises(mk.KafkaError, match="broker-1:9092 cannot be reached"):
+    with pytest.raises(mk.KafkaError, match="cannot reach broker-1:9092"):
         sim.producer().send("orders", b"tea")
