@@ -83,7 +83,7 @@ class Channel:
         self.link: Any = None
         self.in_service = False  # the server is handling a request from this channel
         self.muted = False  # the server is temporarily not reading requests
-        self.waiting: list[tuple[Request, int]] = []  # later requests, each with its cause
+        self.waiting: list[tuple[Request | Closed, int]] = []  # unread, each with its cause
 
     @property
     def host(self) -> str:
@@ -155,11 +155,12 @@ class Closed:
     `is_refusal` means that TLS has failed in a way that another attempt will not mend.
     """
 
-    __slots__ = ("channel", "is_refusal", "reason")
+    __slots__ = ("channel", "is_orderly", "is_refusal", "reason")
 
     def __init__(self, channel: Channel, reason: str, is_refusal: bool = False) -> None:
         self.channel = channel
         self.is_refusal = is_refusal
+        self.is_orderly = False  # a client's FIN, which the server reads after the requests
         self.reason = reason
 
     def __repr__(self) -> str:

@@ -7,6 +7,7 @@ and can lose, delay or repeat a message in flight.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import partial
 from heapq import heapify, heappush
 from math import ceil
 from typing import TYPE_CHECKING, Any
@@ -15,6 +16,7 @@ from minikafka.engine.client.arguments import milliseconds
 from minikafka.engine.client.node import ClientNode
 from minikafka.node import (
     MS,
+    NEVER,
     Channel,
     Closed,
     Message,
@@ -32,6 +34,10 @@ from minikafka.wire.connection import has_response
 
 if TYPE_CHECKING:
     from minikafka.simulator.machine import SimulatedHost
+
+FAULTS = "paused", "cut", "slowed", "slowdown", "process_killed", "process_paused"
+EXITS = "killed", "crashed", "stopped"
+"""These are faults only for a server, because every client ends in one of them."""
 
 
 class Path:
@@ -67,6 +73,7 @@ class Transport(Clock):
         self.network = network
         self._bytes_on_wire = bytes_on_wire
         self._hosts: dict[str, SimulatedHost] = {}  # by address, servers only
+        self._first_fault_at = NEVER
 
     @property
     def _servers_by_address(self) -> Mapping[str, SimulatedHost]:
@@ -97,6 +104,10 @@ class Transport(Clock):
 
     def _record(self, node: str, kind: str, fields: dict[str, Any]) -> None:
         """Trace an external action on a machine, as the cause of the next events."""
+        if kind in FAULTS or (
+            kind in EXITS and any(it.name == node for it in self._hosts.values())
+        ):
+            self._first_fault_at = min(self._first_fault_at, self.now)
         if self.trace is not None:
             self.trace.cause = NO_CAUSE
             self.trace.cause = self.trace.add(node, kind, fields)
@@ -114,7 +125,11 @@ class Transport(Clock):
         if channel.link is None and not self._connect(source, channel, sent):
             return
         path: Path = channel.link
-        if path is ENDED or message.body is None:
+        if message.body is None:
+            return
+        if path is ENDED:
+            if channel.waiting and type(message) is Response:
+                self._provoke_reset(source, channel)
             return
         if type(message) is Request:
             to_server, direction, target = True, path.to_server, path.server
@@ -137,6 +152,15 @@ class Transport(Clock):
         heappush(self._heap, (at, self._pushed, target._deliver, parcel, sent))
         if direction.link.duplicates and type(message) is Request:
             self._send_copy(message, path.server, at, sent)
+
+    def _provoke_reset(self, server: SimulatedHost, channel: Channel) -> None:
+        """The client's machine answers a response on a closed connection with a reset."""
+        network = self.network
+        there = server._place, network._place(channel.client)
+        back = there[1], there[0]
+        if there not in network._held and back not in network._held:
+            round_trip_us = network._latency_us(*there) + network._latency_us(*back)
+            self._push(server._busy_until + round_trip_us, partial(_reset, channel), None, NO_CAUSE)
 
     def _send_copy(self, message: Request, server: SimulatedHost, at: int, cause: int) -> None:
         """Deliver a request again, on a connection that drops the response."""
@@ -213,6 +237,7 @@ class Transport(Clock):
             client.trouble.mistakes[address] = mistake
 
     def _lose(self, source: SimulatedHost, channel: Channel, message: Message, sent: int) -> None:
+        self._first_fault_at = min(self._first_fault_at, self.now)
         if self.trace is not None:
             self.trace.cause = sent
             self.trace.add(channel.client, "dropped", message)
@@ -240,6 +265,7 @@ class Transport(Clock):
             other, direction = path.client, path.to_client
         cause = self.trace.cause if self.trace is not None else NO_CAUSE
         closed = Closed(channel, reason)
+        closed.is_orderly = by is path.client and not by.node.resets_connections
         if by.node.resets_connections and (
             held := self.network._held.get((by._place, other._place))
         ):
@@ -326,3 +352,10 @@ class Transport(Clock):
             if entry[4] == sent and entry[2] == arrive:
                 return message, path, entry
         return None
+
+
+def _reset(channel: Channel) -> None:
+    """The server's next response will fail, so it never reads the requests behind that one."""
+    waiting = channel.waiting
+    first = int(channel.muted)  # a throttled channel has no request in progress, and reads one more
+    waiting[first:] = [each for each in waiting[first:] if type(each[0]) is Closed]

@@ -12,6 +12,23 @@ Kafka handles a connection's requests one at a time: each waits for the previous
 the previous request is a fetch waiting for data (a "muted" channel, `KafkaChannel.mute`). The loop
 enforces that rule, so no node has to. A node can keep a channel muted for longer with
 `Response.muted`.
+
+**A client that hangs up does not withdraw its requests.** The server does not read a muted channel,
+so it only notices the end of a connection after the last request, or when it fails to write:
+
+      client   Produce 0 … 4 ── timeout, close ─────────── reset ───────►  retries 0 … 4
+      server   append 0 ─────── waits ─────── respond ──┘  append 1 ── cannot respond: drop 2 … 4
+
+The first response is written successfully, and the client's machine answers it with a reset. By
+then the server has begun the next request. Without idempotence, a timeout therefore duplicates two
+batches rather than one, and more if the reset takes longer than a request. On sockets, TCP has this
+effect by itself, and simulator/transport.py imitates it.
+
+Differs: pipelined requests that need not wait, such as writes with acks=1, are all handled in one
+turn, before a reset can arrive. After a hang, a broker therefore appends all the batches that timed
+out on one connection, where Apache Kafka on a fast network appends two.
+
+Sources: `Selector.close`, `Processor.processCompletedSends`.
 """
 
 from __future__ import annotations
@@ -51,7 +68,11 @@ class Loop:
                     continue
                 channel.in_service = True
             elif type(message) is Closed:
-                message.channel.waiting.clear()
+                waiting = message.channel.waiting
+                if waiting and message.is_orderly:
+                    waiting.append((message, cause))
+                    continue
+                waiting.clear()
             self._receive(now, message, cause)
             if outbox:
                 self._collect(now)
@@ -77,7 +98,7 @@ class Loop:
         """Move the outbox to `leaving`. Returns whether that admitted a waiting request."""
         outbox, trace = self.node.outbox, self.trace
         sent = NO_CAUSE
-        admitted: list[tuple[Request, int]] = []  # served in this order
+        admitted: list[tuple[Message, int]] = []  # served in this order
         served = 0
         while True:
             current_cause = NO_CAUSE if trace is None else trace.cause

@@ -26,7 +26,6 @@ from minikafka.engine.runtime.stream import (
     Refused,
 )
 from minikafka.engine.runtime.system import (
-    HANG_UP,
     QUIET,
     READ,
     WRITE,
@@ -160,7 +159,7 @@ class Network:
 
     def _serve(self, connection: Connection, events: int, arrived: Arrived) -> None:
         """Write and read as the poller's events allow. After an error or a hang-up, try both."""
-        if connection.events in (HANG_UP, QUIET):  # the peer hung up with a request pending
+        if connection.events == QUIET:  # the peer has reset it with a request pending
             self._lost(connection, "closed by the peer", arrived)
             return
         self.touched[connection] = None
@@ -348,7 +347,9 @@ class Network:
             for connection in list(self.connections.values()):
                 silent_us = now - connection.active_at
                 channel = connection.channel
-                waits = channel.waiting if channel.muted else channel.in_service
+                # Behind a parked request, a close stays unread, so only this timeout can end it.
+                is_parked = channel.in_service and not channel.waiting
+                waits = channel.waiting if channel.muted else is_parked
                 is_excused = waits or connection in self._memory.starved
                 if silent_us >= self._max_idle_us and not is_excused:
                     self._lost(connection, "idle for too long", arrived)

@@ -35,7 +35,6 @@ from typing import Any
 
 from minikafka.engine.disk.files import FileSlice
 from minikafka.engine.runtime.system import (
-    HANG_UP,
     MSG_MORE,
     QUIET,
     READ,
@@ -373,11 +372,11 @@ class Connection:
         )
 
     def wants(self) -> int:
-        """The events to watch. A peer disconnect is always reported."""
+        """The events to watch. A reset is always reported, but a close only to a reader."""
         events = WRITE if self.out else 0
         if not self.ended and self.may_read():
             events |= READ
-        return events or (QUIET if self.channel.muted or self.reader.is_starved else HANG_UP)
+        return events or QUIET
 
     def is_idle(self) -> bool:
         """Whether the connection is only waiting for the next frame, which is the usual state."""
@@ -389,10 +388,10 @@ class Connection:
     def is_over(self) -> bool:
         """Whether the peer has sent its last request and has received all immediate responses.
 
-        The connection does not stay open for a parked fetch and the requests behind it, because a
-        half-closed peer looks the same as one that is gone. It does stay open for requests on a
-        muted channel, because throttling must not lose records.
+        The connection stays open until its last request has been handled (loop.py). It does not
+        wait for a parked response to that one, because a half-closed peer looks the same as one
+        that is gone.
         """
-        if not self.ended or self.out or (self.channel.muted and self.channel.waiting):
+        if not self.ended or self.out or self.channel.waiting:
             return False
         return not (self.has_more() and self.may_read())

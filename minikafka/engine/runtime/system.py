@@ -43,12 +43,6 @@ READ, WRITE = 1, 4
 Errors and hang-ups are reported with either of them. The next read or write gives the details.
 """
 
-HANG_UP = 0x2000 if IS_LINUX else 16
-"""EPOLLRDHUP: reports that the peer has closed its side, even if unread data remains.
-
-macOS uses POLLHUP. Windows reports nothing, so the next read or write finds the hang-up.
-"""
-
 QUIET = 8
 """EPOLLERR, which is always reported. This mask watches nothing else, not even a half-close."""
 

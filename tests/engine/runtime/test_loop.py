@@ -15,9 +15,11 @@ class Parking(Node):
         self.parked: Request | None = None
         self.served: list[str] = []
         self.polled = 0
+        self.closed_after: int | None = None
 
     def receive(self, now: int, message: Message) -> None:
         if isinstance(message, Closed):
+            self.closed_after = len(self.served)
             return
         self.served.append(message.body)
         if message.body == "park":
@@ -86,13 +88,25 @@ def test_poll_runs_after_whatever_an_answer_let_in() -> None:
     assert node.polled == 2, "what came in after the first poll was polled for too"
 
 
-def test_a_closed_channel_forgets_what_waited() -> None:
+def test_a_reset_channel_forgets_what_waited() -> None:
     node = Parking()
     loop = Loop(node, None)
     channel = Channel("a", "s")
     loop.turn(0, requests(channel, "park", "second"))
     loop.turn(1, [(Closed(channel, "gone"), NO_CAUSE)])
     assert not channel.waiting and node.served == ["park"]
+
+
+def test_an_orderly_close_is_read_after_the_requests_that_waited() -> None:
+    node = Parking()
+    loop = Loop(node, None)
+    channel = Channel("a", "s")
+    closed = Closed(channel, "gone")
+    closed.is_orderly = True
+    loop.turn(0, [*requests(channel, "park", "second"), (closed, NO_CAUSE)])
+    assert node.closed_after is None
+    loop.turn(1, requests(Channel("b", "s"), "go"))
+    assert node.served == ["park", "go", "second"] and node.closed_after == 3
 
 
 def test_an_answer_has_its_request_as_cause_even_when_it_waited() -> None:

@@ -17,7 +17,7 @@ import minikafka as mk
 from minikafka.engine.launch.serve import local_broker
 from minikafka.engine.runtime import stream, system, tcp, waiters
 from minikafka.engine.runtime.accepting import Acceptor
-from minikafka.engine.runtime.system import HANG_UP, READ, WRITE, PortablePoller
+from minikafka.engine.runtime.system import QUIET, READ, WRITE, PortablePoller
 
 
 @pytest.fixture(params=["poll", "select"])
@@ -76,9 +76,9 @@ def test_select_gets_neither_too_many_sockets_nor_none(monkeypatch: pytest.Monke
     monkeypatch.setattr(system, "select", SimpleNamespace(select=as_on_windows))
     poll = system.Select()
     for number in range(2_000):
-        poll.register(number, READ if number < 1_200 else HANG_UP)
+        poll.register(number, READ if number < 1_200 else QUIET)
     poll.modify(7, WRITE)  # a refused connection
-    assert dict(poll.poll(None)) == {0: READ, 7: system.QUIET, 500: READ, 1_000: READ}
+    assert dict(poll.poll(None)) == {0: READ, 7: QUIET, 500: READ, 1_000: READ}
 
 
 def test_a_long_wait_is_divided_so_that_ctrl_c_is_noticed(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -620,7 +620,8 @@ def test_what_has_to_wait_is_not_waited_for_when_the_client_has_ended(
 
 @pytest.mark.parametrize("how", ["closed", "reset"])
 def test_who_is_gone_while_its_requests_wait_is_let_go_of(how: str) -> None:
-    with local_broker() as broker:
+    """As in Kafka, a close behind waiting requests stays unread, until the connection is idle."""
+    with local_broker(connections_max_idle_ms=1_000 if how == "closed" else -1) as broker:
         assert broker.address is not None
         with Admin(broker.address) as admin:
             admin.create_topics([NewTopic("t")])
@@ -635,6 +636,42 @@ def test_who_is_gone_while_its_requests_wait_is_let_go_of(how: str) -> None:
         raw.sock.close()
         wait_until(lambda: not broker.network.connections)
         assert broker.node.statistics().parked_requests == 0  # type: ignore[attr-defined]
+
+
+def test_a_client_that_hangs_up_has_one_more_request_handled(
+    serve: Callable[[Server], Driver],
+) -> None:
+    """The first response is written, and draws a reset. The second one cannot be."""
+
+    class Slow(Server):
+        parked: Request | None = None
+        releases = 0
+
+        def receive(self, now: int, message: Message) -> None:
+            if isinstance(message, Request):
+                self.parked = message
+                self.heard.append(message.client_id)
+            else:
+                super().receive(now, message)
+
+        def poll(self, now: int) -> int:
+            if self.releases and (request := self.parked):
+                self.releases, self.parked = 0, None
+                body = ApiVersionsResponse()
+                self.outbox.append(Response(request.channel, body, 4, request.correlation_id))
+            return NEVER
+
+    node = Slow()
+    driver = serve(node)
+    raw = Raw(driver)
+    raw.sock.sendall(b"".join(raw.frame(name) for name in "abcde"))
+    raw.sock.close()
+    assert driver.wait(lambda: bool(node.heard), 60_000)
+    assert not driver.wait(lambda: bool(node.closed), 50)
+    with driver.entered():
+        node.releases = 1
+    assert driver.wait(lambda: bool(node.closed), 60_000)
+    assert node.heard == ["a", "b"]
 
 
 def test_what_happens_a_thousand_times_is_told_once_a_minute(

@@ -140,7 +140,7 @@ def maybe_prepare_logs(broker: Broker, now: int, request: Request) -> bool:
     """Put off a request that begins a leader epoch in many logs, and prepare a slice of them.
 
     Each of those logs has to write a checkpoint first. After a failover, there may be thousands.
-    With acks=0 a request cannot wait: its sender may disconnect, which drops those behind it.
+    With acks=0 a request cannot wait: its sender may reset the connection, which drops the rest.
     """
     body: ProduceRequest = request.body
     by_id = request.version >= TOPIC_ID_VERSION
