@@ -171,8 +171,8 @@ def test_records_that_the_broker_refuses_are_told_apart_from_their_neighbours(
         assert producer.send(topic, b"later").result().offset == 0
     assert all(errors)
     codes = [error.code.name for error in errors if error]
-    assert codes == ["INVALID_RECORD", "INVALID_TIMESTAMP", "INVALID_RECORD"]
-    assert "as its batch had invalid records" in str(errors[0]) == str(errors[2])
+    assert codes == ["OPERATION_NOT_ATTEMPTED", "INVALID_TIMESTAMP", "OPERATION_NOT_ATTEMPTED"]
+    assert "another record in its batch is invalid" in str(errors[0]) == str(errors[2])
 
 
 @pytest.mark.sample(where=lambda server_class: server_class is Minikafka)

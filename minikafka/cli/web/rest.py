@@ -236,6 +236,8 @@ class Proxy:
         outcomes = [each.error() or each for each in futures] + failures
         body = {"offsets": list(map(_outcome_in_json, outcomes))}
         if errors := [each for each in outcomes if isinstance(each, KafkaError)]:
+            # An invalid record decides the status, not the valid ones that failed with it.
+            errors.sort(key=lambda each: each.code is ErrorCode.OPERATION_NOT_ATTEMPTED)
             code = error_code(errors[0])
             text = f"{len(errors)} of {len(records)} records were not acknowledged: {errors[0]}"
             return respond({"error_code": code, "message": text, **body}, int(str(code)[:3]))

@@ -22,6 +22,10 @@ flight, records stay in send order. With more, only idempotence preserves the or
 in flight, the broker might reject the first and append the second. With sequence numbers, it
 rejects the second as well.
 
+**Duplicates.** Numbered batches are retried one at a time. Without idempotence, retries fill all
+the requests in flight again, so each further timeout duplicates as many batches as the first one
+(runtime/loop.py).
+
 Differs: after a broken connection, the batches in flight are sent again in their order. Without
 idempotence, Java's producer can reverse them, so its records are reordered more often.
 
@@ -357,13 +361,22 @@ class PartitionQueue:
         if self.restart_wanted:
             return NEVER if self.in_flight else 0
         if self.refused:
-            first = self.pending[0]
-            return NEVER if first.on_wire else first.retry_at
+            retry = self.next_retry()
+            return NEVER if retry is None else retry.retry_at
         if self.unresolved and (self.pending or self.in_flight):
             return NEVER
         if self.waiting:
             return self.waiting[0].ready_at
         return self.open.ready_at if self.open is not None else NEVER
+
+    def next_retry(self) -> ProducerBatch | None:
+        """The oldest refused batch. A numbered one waits for the responses to all earlier ones."""
+        for batch in self.pending:
+            if not batch.on_wire:
+                return batch
+            if self.producer is not None:
+                break
+        return None
 
     def awaits_first_ack(self) -> bool:
         """Whether the first numbered batch is in flight.
@@ -615,8 +628,8 @@ class Accumulator:
         if queue.restart_wanted or (self.sends_first_batch_alone and queue.awaits_first_ack()):
             return None
         if queue.refused:
-            first = queue.pending[0]
-            return None if first.on_wire or first.retry_at > now else first
+            retry = queue.next_retry()
+            return None if retry is None or retry.retry_at > now else retry
         if queue.unresolved or (queue.pending and queue.producer != producer):
             return None
         return queue.waiting[0] if queue.waiting else queue.open

@@ -298,9 +298,10 @@ class SenderNode(ClientNode):
 
     def _maybe_skip_backoff(self, queue: PartitionQueue) -> None:
         """Skip the backoff if the leader has changed since the last attempt (KIP-951)."""
-        first = queue.pending[0]
-        if self.metadata.epoch_of(*queue.key) > first.leader_epoch:
-            first.retry_at = 0
+        epoch = self.metadata.epoch_of(*queue.key)
+        for batch in queue.pending:
+            if epoch > batch.leader_epoch:
+                batch.retry_at = 0
 
     def topics_to_ask(self, now: int) -> list[str] | None:
         """The topics used within metadata.max.idle.ms. The others are forgotten (KIP-526).
@@ -357,8 +358,11 @@ class SenderNode(ClientNode):
 
     def _is_due(self, now: int, leader: int) -> bool:
         for queue in self.accumulator.busy.values():
-            if queue.due_at() <= now and self.metadata.leader_of(*queue.key) == leader:
+            at = queue.due_at()
+            if at <= now and self.metadata.leader_of(*queue.key) == leader:
                 return True
+            if queue.refused and at > now:  # the next retry has a backoff of its own
+                self.wake_at(at)
         return False
 
     def _drain(self, now: int, leader: int) -> list[ProducerBatch]:
@@ -464,10 +468,8 @@ class SenderNode(ClientNode):
             where = "-".join(map(str, batch.key))
             why = partition.error_message or code.description
             error = KafkaError(code, why if why.startswith(f"{where}: ") else f"{where}: {why}")
-            if partition.record_errors and not batch.done:
-                batch.record_errors = _by_record(error, partition.record_errors)
-                why = "not appended, as its batch had invalid records"
-                error = KafkaError(ErrorCode.INVALID_RECORD, f"{where}: {why}")
+            if partition.record_errors and not (batch.done or error.retriable):
+                batch.record_errors = _by_record(batch, error, partition.record_errors)
             self._refused(now, batch, error)
 
     def _end_attempt(self, batch: ProducerBatch) -> PartitionQueue:
@@ -671,12 +673,18 @@ def _missing() -> KafkaError:
     return KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, "missing from the broker's response")
 
 
-def _by_record(error: KafkaError, wrong: list[BatchIndexAndErrorMessage]) -> dict[int, KafkaError]:
-    """The error for each invalid record; the broker sends one code for all of them (KIP-467)."""
+def _by_record(
+    batch: ProducerBatch, error: KafkaError, wrong: list[BatchIndexAndErrorMessage]
+) -> dict[int, KafkaError]:
+    """The error of each record in a refused batch. Only the invalid ones get the broker's code.
+
+    The broker sends one code for all of them, which may not fit each (KIP-467).
+    """
+    where = "-".join(map(str, batch.key))
+    cause = wrong[0].batch_index_error_message or error.message
+    why = f"{where}: not appended, because another record in its batch is invalid: {cause}"
+    errors = dict.fromkeys(range(batch.count), KafkaError(ErrorCode.OPERATION_NOT_ATTEMPTED, why))
     code = error.code if len(wrong) == 1 else ErrorCode.INVALID_RECORD
-    return {
-        record_error.batch_index: KafkaError(
-            code, record_error.batch_index_error_message or str(error)
-        )
-        for record_error in wrong
-    }
+    for each in wrong:
+        errors[each.batch_index] = KafkaError(code, each.batch_index_error_message or error.message)
+    return errors

@@ -206,6 +206,12 @@ def test_a_bad_record_writes_nothing(url, topic, bad, expected):
     assert write(url, topic, [{"value": 1}]).json()["offsets"][0]["offset"] == 0
 
 
+def test_an_invalid_record_decides_the_status_of_its_batch(url, broker, topic):
+    with mk.Admin(broker) as admin:
+        admin.create_topics(mk.NewTopic(topic, configs={"cleanup.policy": "compact"}))
+    assert code(write(url, topic, [{"key": "tea", "value": 1}, {"value": 2}])) == 422
+
+
 def test_200_means_written(url, broker, topic):
     with mk.Admin(broker) as admin:
         admin.create_topics(mk.NewTopic(topic, 2, configs={"max.message.bytes": 200}))

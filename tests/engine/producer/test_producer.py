@@ -501,8 +501,9 @@ def test_each_record_is_told_its_own_error() -> None:
     partition.error_message = "two of them"
     b.answer(request, answer)
     told = [str(batch.error_of(index)) for index in range(4)]
-    innocent = "INVALID_RECORD: t-0: not appended, as its batch had invalid records"
-    assert told[0] == told[2] == innocent
+    why = "t-0: not appended, because another record in its batch is invalid: no key"
+    assert told[0] == told[2] == f"OPERATION_NOT_ATTEMPTED: {why}"
+    assert batch.error is not None and batch.error.code is ErrorCode.INVALID_RECORD
     assert told[1] == "INVALID_RECORD: no key"
     assert "two of them" in told[3]
 
