@@ -499,6 +499,7 @@ def test_offsets_change_only_after_a_starting_task_has_stopped():
 
 def test_a_worker_refuses_a_topic_that_would_lose_its_configs():
     sim, _ = cluster()
+    sim.expect(ConfigError)
     process = sim.process(Worker(config_storage_topic="numbers"))
     sim.run(2_000)
     assert "cleanup.policy=compact" in str(process.error)

@@ -136,6 +136,7 @@ def test_state_dir_may_be_in_the_home_folder(tmp_path, monkeypatch):
 
 def test_two_instances_cannot_share_a_database(tmp_path):
     sim = world(**{"in": 1, "out": 1})
+    sim.expect(StreamsError)
     program = counter(default_dsl_store="sqlite", state_dir=tmp_path)
     a = sim.process(program, name="a")
     sim.run(5_000)
@@ -175,6 +176,7 @@ def test_inputs_are_processed_in_the_order_of_their_timestamps():
 )
 def test_unsuitable_inputs_are_refused_with_the_reason(partitions, why):
     sim, builder = world(**partitions), StreamsBuilder()
+    sim.expect(StreamsError)
     builder.stream("a").join(builder.table("b"), max)
     process = sim.process(builder.program("app"))
     sim.run(5_000)
@@ -186,6 +188,8 @@ def test_unsuitable_inputs_are_refused_with_the_reason(partitions, why):
 @pytest.mark.parametrize("has_state", [False, True])
 def test_an_input_may_grow_unless_its_keys_have_state(has_state):
     sim, builder = world(**{"in": 1, "out": 1}), StreamsBuilder()
+    if has_state:
+        sim.expect(StreamsError)
     stream = builder.stream("in", **JSON)
     (stream.to_table(name="t").to_stream() if has_state else stream).to("out", **JSON)
     process = sim.process(builder.program("app", metadata_max_age_ms=1_000))
@@ -278,6 +282,7 @@ def test_a_slow_function_does_not_delay_commits_for_a_whole_poll(monkeypatch):
 @pytest.mark.parametrize("has_same_inputs", [False, True])
 def test_an_instance_with_another_topology_is_refused(has_same_inputs):
     sim, builder = world(**{"in": 2, "out": 1}), StreamsBuilder()
+    sim.expect(StreamsError)
     stream = builder.stream("in")
     if has_same_inputs:
         stream.repartition(name="words")
@@ -291,6 +296,7 @@ def test_an_instance_with_another_topology_is_refused(has_same_inputs):
 
 def test_a_missing_output_topic_stops_the_program():
     sim = world({"auto_create_topics_enable": False}, **{"in": 1})
+    sim.expect(StreamsError)
     send(sim, "in", [(0, "w")])
     process = sim.process(counter(max_block_ms=1_000))
     sim.run(8_000)
@@ -299,6 +305,7 @@ def test_a_missing_output_topic_stops_the_program():
 
 def test_a_row_that_is_too_large_for_its_changelog_is_named():
     sim, builder = world(**{"in": 1}), StreamsBuilder()
+    sim.expect(StreamsError)
     builder.stream("in", **JSON).group_by_key().reduce(str.__add__, name="text")
     send(sim, "in", [("kim", "w" * 600)] * 2)
     process = sim.process(builder.program("app", **ONCE, max_request_size=1_000))

@@ -195,6 +195,7 @@ def by_crc(data):
 def join(build, users, orders, **configs):
     """Each side has a key's bytes and a partitioner. Returns the matches of 12, and the error."""
     sim, builder = world(orders=3, users=3, out=1, dead=1), StreamsBuilder()
+    sim.expect(StreamsError)
     build(builder).to("out", **JSON)
     with sim.producer() as producer:
         for time_ms, topic, (write, place) in ((1, "users", users), (2, "orders", orders)):
@@ -281,6 +282,7 @@ def merged(builder):
 def one_instance_each(build, *records):
     """Two instances own one partition each when the (topic, partition) of key 7 get a record."""
     sim, builder = world(orders=2, users=2, out=1), StreamsBuilder()
+    sim.expect(StreamsError)
     build(builder).to("out", **JSON)
     program = builder.program("app", **FAST)
     processes = [sim.process(program, name=name) for name in "ab"]
@@ -335,6 +337,7 @@ def test_a_key_that_the_other_side_can_never_have_is_refused():
 @pytest.mark.parametrize("absent_ms", [0, 1_000, 60_000])
 def test_a_deleted_input_stops_the_program_and_a_restart_reads_the_new_one(guarantee, absent_ms):
     sim, builder, seen = world({"auto_create_topics_enable": False}), StreamsBuilder(), []
+    sim.expect(StreamsError)
     builder.stream("in").foreach(lambda key, value: seen.append(value))
 
     def fill(word, count):
