@@ -206,7 +206,7 @@ def test_a_card_opens_with_its_answer_and_says_the_same_after_a_second_run(
     assert page.locator(".mk-saved:visible details").count() == 0
     card.get_by_role("button", name="0", exact=True).press("Enter")
     assert_open(card, "✗ You predicted 0. The answer: 4.")
-    kept = {"actual": "4", "within": 0, "answer": "0"}
+    kept = {"actual": "4", "within": 0, "choices": ["0", "1", "4"], "answer": "0"}
     wait_until(lambda: json.loads(progress_file.read_text())["predictions"]["00.audit"] == kept)
     first = card.element_handle()
     page.keyboard.press("Control+Enter")

@@ -21,7 +21,8 @@ import re
 import tomllib
 from collections.abc import Iterable
 from contextlib import suppress
-from math import inf
+from decimal import Decimal
+from math import inf, isfinite
 from numbers import Real
 from typing import TYPE_CHECKING, Any
 
@@ -46,8 +47,8 @@ FIELDS: dict[str, tuple[Any, str]] = {
 """The keys of a card. Any other key is a language, whose table translates some of them."""
 DIFFERS = "Your run, below, differs. This answer and its reason assume the original code."
 
-_asked: dict[str, str] = {}
-"""This notebook's questions, so that an outcome can repeat its question."""
+_asked: dict[str, tuple[str, list[str]]] = {}
+"""This notebook's questions and their choices, which an outcome needs."""
 
 
 def ask(name: str, *shown: object, language: str = "en") -> Card:
@@ -78,7 +79,7 @@ def ask(name: str, *shown: object, language: str = "en") -> Card:
         if "evidence" in words and not re.search(evidence, "\n".join(map(_described, shown))):
             question.caption = DIFFERS
     _save_answers(question)
-    progress.note(name, actual=question.actual, within=question.within)
+    progress.note(name, actual=question.actual, within=question.within, choices=question.choices)
     return Card(question, shown)
 
 
@@ -87,9 +88,11 @@ def question_of(name: str, language: str = "en") -> dict[str, Any]:
     chapter, _, key = str(name).partition(".")
     path = file_of(chapter, ".toml")
     try:
-        words = tomllib.loads(decode(path.read_bytes())).get(key)
-        if not isinstance(words, dict):
-            raise ValueError(f"the file has no table [{key}]")
+        words = tomllib.loads(decode(path.read_bytes()))
+        for part in [key] if key in words else key.split("."):  # TOML nests the table [2.1]
+            if not isinstance(words.get(part), dict):
+                raise ValueError(f"the file has no table [{key}]")
+            words = words[part]
         translation = words.get(language, {})
         return _validated(_validated(words) | translation)
     except (OSError, ValueError) as error:
@@ -133,8 +136,8 @@ def predict(name: str, question: str, choices: Iterable[object] = ()) -> Predict
     """
     from minikafka.viz.course.widget import Prediction  # `help(lab)` needs no extra
 
-    _asked[name] = question
     offered = [_text(choice) for choice in choices]
+    _asked[name] = question, offered
     answer = _answer(name)
     if offered and answer not in offered:
         answer = ""
@@ -148,17 +151,18 @@ def reveal(name: str, actual: object, *, within: float = 0) -> Outcome:
 
         reveal("mine.a", 2)
 
-    A numeric prediction is correct if it differs from `actual` by no more than `within`. Other
-    values are compared as text.
+    If `actual` is one of the question's choices, only that choice is correct. Otherwise, a number
+    is correct if it differs from `actual` by no more than `within`, and other values are compared
+    as text. `actual` is not rounded, so round a measured value yourself, or pass `within`.
     """
     from minikafka.viz.course.widget import Outcome
 
     result, within = _text(actual), _tolerance(within)
-    outcome = Outcome(
-        name=name, title=_asked.get(name, ""), actual=result, within=within, answer=_answer(name)
+    title, choices = _asked.get(name, ("", []))
+    progress.note(name, actual=result, within=within, choices=choices)
+    return Outcome(
+        name=name, title=title, actual=result, within=within, choices=choices, answer=_answer(name)
     )
-    progress.note(name, actual=result, within=within)
-    return outcome
 
 
 def _save_answers(asked: Prediction) -> None:
@@ -177,10 +181,10 @@ def _answer(name: str) -> str:
 
 
 def _text(value: object) -> str:
-    """Format numbers as the chapters do: 24,000 and 0.35."""
+    """Format numbers as the chapters do: 24,000 and 0.00005. No digit is lost."""
     value = plain(value)
     if isinstance(value, int) and not isinstance(value, bool):
         return f"{value:,}"
-    if isinstance(value, float):
-        return f"{value:,.3f}".rstrip("0").rstrip(".")
+    if isinstance(value, float) and isfinite(value):
+        return f"{Decimal(repr(value)):,f}".removesuffix(".0")
     return str(value)

@@ -2,7 +2,7 @@
 
     ~/.local/share/minikafka/progress.json        ($XDG_DATA_HOME if that is set)
     {"format": 2, "exercises": ["00.1"],
-     "predictions": {"00.a": {"answer": "3", "actual": "4", "within": 0}},
+     "predictions": {"00.a": {"answer": "3", "actual": "4", "within": 0, "choices": []}},
      "functions": {"Log.append": "def append(self, batch): …"}}
 
 `MINIKAFKA_PROGRESS` names another file. If it is empty, as in tests and builds, or if it names a
@@ -77,8 +77,8 @@ def keep(name: str, code: str, checked: int | None = None) -> None:
         now.functions[name], now.checked[name] = code, checked
 
 
-def note(prediction: str, **what: str | float) -> None:
-    """Record the `answer` to a prediction, or its outcome (`actual`, `within`)."""
+def note(prediction: str, **what: str | float | list[str]) -> None:
+    """Record the `answer` to a prediction, or its outcome (`actual`, `within`, `choices`)."""
     with _changing() as now:
         now.predictions[prediction] = now.predictions.get(prediction, {}) | what
 
@@ -255,6 +255,8 @@ def _valid(note: dict[str, Any]) -> dict[str, Any]:
     texts = {name: str(note[name]) for name in ("answer", "actual") if name in note}
     within = note.get("within", 0)
     is_valid = isinstance(within, int | float) and 0 <= within < inf
+    if not isinstance(note.get("choices", []), list):
+        del note["choices"]
     return note | texts | ({} if is_valid else {"within": 0})
 
 

@@ -14,21 +14,46 @@ import { hasKernelEnded, renderer } from "../widgets/frame.js";
 
 // ---- checking answers ----------------------------------------------------------------------
 
-const plain = text => text.replace(/\s+/g, "").toLowerCase();
-const numberIn = text => parseFloat(text.replace(/(\d)[,_ ](?=\d{3}(?!\d))/g, "$1").match(/-?\d*\.?\d+/)?.[0]);
-const isNumber = text => /^-?[\d,._]+$/.test(text);
+const bare = text => text.replaceAll("`", "");
+const plain = text => bare(text).replace(/\s+/g, "").toLowerCase();
 
-// Compare as text. If the outcome is a number, the answer may differ from it by `within`.
-function isRight(answer, actual, within = 0) {
-  if (plain(answer) === plain(actual)) return true;
-  return isNumber(actual) && Math.abs(numberIn(answer) - numberIn(actual)) <= within + 1e-9;
+// The number that the whole text is, without separators: "24,000" gives "24000". Any other text gives undefined.
+function numberOf(text) {
+  const found = /^([-+]?)([1-9]\d{0,2}(?:[,_\s]\d{3})+|\d+|(?=\.\d))(\.\d+)?(e[-+]?\d+)?$/i.exec(bare(text).trim());
+  return found?.[0].replace(/[,_\s]/g, "");
+}
+
+// A typed number may follow "about", have a decimal comma, and end with a unit of one word.
+function typedNumberOf(text) {
+  const number = bare(text)
+    .replace(/^(about|~|≈)\s*/i, "")
+    .replace(/(\d)\s*[^\d\s+<>.,-]+$/, "$1")
+    .replace("−", "-");
+  return numberOf(number) ?? numberOf(number.replace(",", "."));
+}
+
+// Integers are compared exactly, also beyond 2⁵³. Other numbers may differ by the error of floating point.
+function isWithin(one, other, within) {
+  const isWhole = [one, other].every(each => /^-?\d+$/.test(each));
+  if (isWhole) return Math.abs(Number(BigInt(one) - BigInt(other))) <= within;
+  return Math.abs(one - other) <= within + 4 * Number.EPSILON * Math.max(Math.abs(other), within);
+}
+
+// A chosen answer is compared whole, so "more than 2" is not 2. Only a result that is not among the choices, or one that
+// the reader had to type, may be written in another way, or differ by `within`.
+function isRight({ answer, actual, within = 0, choices = [] }) {
+  if (choices.includes(actual)) return answer === actual;
+  const number = numberOf(actual);
+  if (number === undefined) return plain(answer) === plain(actual);
+  return isWithin(choices.length ? numberOf(answer) : typedNumberOf(answer), number, within);
 }
 
 // A prediction and its outcome, as a sentence. There is no prediction if the reader skipped to the answer.
-function sentence(answer, actual, within) {
+function sentence(prediction) {
+  const { answer, actual } = prediction;
   if (!answer) return `The answer: ${actual}.`;
-  if (!isRight(answer, actual, within)) return `You predicted ${answer}. The answer: ${actual}.`;
-  return isRight(answer, actual)
+  if (!isRight(prediction)) return `You predicted ${answer}. The answer: ${actual}.`;
+  return isRight({ ...prediction, within: 0 })
     ? `You predicted ${answer}. That is right.`
     : `You predicted ${answer}. That is close enough: ${actual}.`;
 }
@@ -36,7 +61,7 @@ function sentence(answer, actual, within) {
 // How many predictions were made in a chapter, and how many were right.
 function predictedText(predictions) {
   const made = predictions.filter(each => each.answer);
-  const right = made.filter(each => each.actual !== undefined && isRight(each.answer, each.actual, each.within));
+  const right = made.filter(each => each.actual !== undefined && isRight(each));
   return made.length ? `${plural(made.length, "prediction")}, ${right.length} right` : "";
 }
 
@@ -53,8 +78,6 @@ const inLines = (text, width, size, bold) =>
     },
     [""],
   );
-
-const bare = text => text.replaceAll("`", "");
 
 // Draw wrapped text from `y` down. Returns the y of the next line.
 function paragraph(p, x, y, text, width, colour, size, bold = false) {
@@ -105,12 +128,13 @@ function stillPrediction(p, { title, choices, answer }) {
 
 const HIDDEN = "Hidden until you make a prediction.";
 
-function stillOutcome(p, { title, answer, actual, within }) {
+function stillOutcome(p, { title, ...prediction }) {
+  const { answer } = prediction;
   capitals(p, 0, 9, "what happened");
   let y = title ? paragraph(p, 0, 33, title, p.width, "ink-2", 13) + 8 : 36;
-  const said = answer ? sentence(answer, actual, within) : HIDDEN,
+  const said = answer ? sentence(prediction) : HIDDEN,
     x = answer ? 28 : 0;
-  if (answer) sign(p, 10, y - 5, isRight(answer, actual, within));
+  if (answer) sign(p, 10, y - 5, isRight(prediction));
   y = paragraph(p, x, y, said, p.width, "ink", 16, true);
   return { height: y - 10, label: said };
 }
@@ -237,6 +261,11 @@ class Part {
     );
   }
 
+  // What an answer is compared with.
+  get outcome() {
+    return Object.fromEntries(["actual", "within", "choices"].map(name => [name, this.model.get(name)]));
+  }
+
   // Store an answer or an outcome in the browser, unless Jupyter's kernel stores it.
   note(what) {
     if (this.hasKernel) return;
@@ -355,21 +384,20 @@ class Outcome extends Part {
     this.body = element("div", { class: "mk-outcome-body", "aria-live": "polite" });
     this.root = card(model, "mk-outcome", "What happened", [], this.body);
     this.root.querySelector("footer").remove();
-    this.note({ actual: model.get("actual"), within: model.get("within") });
+    this.note(this.outcome);
     root.append(this.root);
     this.show();
   }
 
   show() {
-    const actual = this.model.get("actual"),
-      within = this.model.get("within"),
-      answer = this.answer;
-    const right = Boolean(answer) && isRight(answer, actual, within);
+    const { answer } = this;
+    const prediction = { answer, ...this.outcome };
+    const right = Boolean(answer) && isRight(prediction);
     this.body.replaceChildren(
       ...(answer || this.isAsked
         ? [
             ...(answer ? [glyph(20, 20, p => sign(p, 10, 10, right))] : []),
-            element("p", {}, ...withCode(sentence(answer, actual, within))),
+            element("p", {}, ...withCode(sentence(prediction))),
           ]
         : [element("p", {}, HIDDEN), button("Show the answer", () => this.ask())]),
     );
@@ -390,7 +418,7 @@ class Question extends Prediction {
   constructor(model, root) {
     super(model, root);
     this.root.classList.add("mk-question");
-    this.note({ actual: model.get("actual"), within: model.get("within") });
+    this.note(this.outcome);
   }
 
   // Buttons, because an arrow key would choose a radio button while the reader only moves through them.
@@ -424,13 +452,14 @@ class Question extends Prediction {
       delete root.dataset.open;
       return this.said.replaceChildren();
     }
-    const [actual, within, why, caption] = ["actual", "within", "why", "caption"].map(name => model.get(name));
-    const right = isRight(answer, actual, within);
+    const [why, caption] = ["why", "caption"].map(name => model.get(name));
+    const prediction = { answer, ...this.outcome };
+    const right = isRight(prediction);
     const mark = right ? "✓ " : "✗ ";
     if (form.contains(document.activeElement)) root.focus({ preventScroll: true }); // the form will be hidden
     Object.assign(root.dataset, { open: "", answer, right: answer ? right : "" });
     this.said.replaceChildren(
-      element("strong", {}, answer ? mark : "", ...withCode(sentence(answer, actual, within))),
+      element("strong", {}, answer ? mark : "", ...withCode(sentence(prediction))),
       ...why.split("\n\n").map(text => element("p", {}, ...withCode(text))),
       ...(caption ? [element("p", {}, element("b", {}, caption))] : []),
     );

@@ -81,8 +81,9 @@ class Outcome(CourseWidget):
     name = traitlets.Unicode().tag(sync=True)
     actual = traitlets.Unicode().tag(sync=True)
     within = traitlets.Float(0.0).tag(sync=True)
+    choices: traitlets.List[str] = traitlets.List().tag(sync=True)
     answer = traitlets.Unicode().tag(sync=True)
-    shown = ("answer", "actual", "within")
+    shown = ("answer", "actual", "within", "choices")
     invitation = "Run this cell and the cells above it to see the answer"
 
     def __repr__(self) -> str:

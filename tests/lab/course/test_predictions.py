@@ -77,7 +77,25 @@ def test_an_answer_that_is_no_choice_any_more_is_none() -> None:
         ("( 0,1 )", (0, 1), 0, "That is right"),
         ("Tea", "tea", 0, "That is right"),
         ("3 files", "30 files", 0, ". The answer: 30 files."),
-        ("0.35", 0.3501, 0, "That is right"),
+        ("0.35", 0.3501, 0, ". The answer: 0.3501."),
+        ("0.03125", 1 / 32, 0, "That is right"),
+        ("0", 1e-10, 0, ". The answer: 0.0000000001."),
+        ("5e-5", 0.00005, 0, "That is right"),
+        ("0.3", 0.1 + 0.2, 0, "That is right"),
+        ("0.35", 0.36, 0.01, "close enough"),
+        (str(2**63), 2**63 - 1, 0, ". The answer: 9,223,372,036,854,775,807."),
+        ("2,75", 2, 0, ". The answer: 2."),
+        ("2,75", 2.75, 0, "That is right"),
+        ("0,125", 0.125, 0, "That is right"),
+        ("1,250", 1_250, 0, "That is right"),
+        ("1 2", 12, 0, ". The answer: 12."),
+        ("0,1,2", "0,1", 0, ". The answer: 0,1."),
+        ("0.1", "0,1", 0, ". The answer: 0,1."),
+        ("fewer than 3", 3, 0, ". The answer: 3."),
+        ("3 or 4", 3, 0, ". The answer: 3."),
+        ("3+", 3, 0, ". The answer: 3."),
+        ("batch.size", "`batch.size`", 0, "That is right"),
+        ("5", "`5`", 0, "That is right"),
         ("0.35", 0.358, 0.01, "close enough"),
         ("24 000", 24_000, 0, "That is right"),
         ("-1", -1, 0, "That is right"),
@@ -88,6 +106,27 @@ def test_text_is_compared_as_text_and_a_number_as_a_number(
 ) -> None:
     predict("01.b", "How much?").answer = answer
     assert verdict in reveal("01.b", actual, within=within).text()
+
+
+@pytest.mark.parametrize(
+    ("choices", "actual", "right"),
+    [
+        ([1, 2, "more than 2", "2 dozen"], 2, "2"),
+        (["0", "0,1", "0,1,2"], "0,1", "0,1"),
+        (["orders", "Orders"], "Orders", "Orders"),
+        ([0.00005, 0.0002, 0.2], 0.0002, "0.0002"),
+        (["(0,1)", "(1,1)"], (0, 1), "(0,1)"),
+        (["3 ms", "3 s"], 3, None),
+    ],
+)
+def test_a_chosen_answer_is_compared_whole(choices, actual, right) -> None:
+    asked = predict("01.b", "Which?", choices)
+    assert len(set(asked.choices)) == len(choices)
+    for choice in asked.choices:
+        asked.answer = choice
+        is_right = choice == right
+        assert ("That is right" in reveal("01.b", actual).text()) == is_right
+        assert f"1 prediction, {int(is_right)} right" in Progress().svg()
 
 
 def test_an_accepted_exercise_is_noted_and_a_refused_one_is_not() -> None:
@@ -120,7 +159,9 @@ ALL_FOUR = ["tea", "cake", "soup", "pie"]
 def test_a_card_has_the_answer_that_predict_has_stored():
     predict("00.audit", "How many?", [0, 1, 4]).answer = "1"
     assert ask("00.audit", ALL_FOUR).question.answer == "1"
-    assert progress.done().predictions == {"00.audit": {"answer": "1", "actual": "4", "within": 0}}
+    assert progress.done().predictions == {
+        "00.audit": {"answer": "1", "actual": "4", "within": 0, "choices": ["0", "1", "4"]}
+    }
 
 
 def test_a_changed_run_is_named_and_never_makes_a_wrong_answer_right():
