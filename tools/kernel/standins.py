@@ -93,6 +93,9 @@ class _Context:
     def set_time_limit(self, seconds: float) -> None:
         """The page has a Stop button instead."""
 
+    def set_memory_limit(self, size: int) -> None:
+        """The browser has its own."""
+
     def eval(self, code: str) -> Any:
         value = self._run_js(f"(() => {{{self._earlier}\nreturn eval({json.dumps(code)}); }})()")
         self._earlier += f"{code}\n;"

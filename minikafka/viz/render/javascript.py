@@ -12,7 +12,11 @@ from __future__ import annotations
 
 import json
 import re
+import sys
 import threading
+import traceback
+from collections.abc import Callable
+from concurrent.futures import Future
 from pathlib import Path
 from typing import Any
 
@@ -34,7 +38,10 @@ from minikafka.viz.render.shapes import Picture, Shape
 _CALLER = """
 const $exports = Object.assign({}, ...Object.values($modules));
 Object.assign($exports, $exports.default);
-(name, text) => JSON.stringify($exports[name](JSON.parse(text))) ?? "null";
+(name, text) => {
+  if (!$exports[name]) throw new Error(`it lacks ${name}, which viewOf(stepsOf, draw) provides`);
+  return JSON.stringify($exports[name](JSON.parse(text))) ?? "null";
+};
 """
 """Calls an export, or a function of the default export, by its name. The widget's own module is the
 last, so its names win."""
@@ -42,12 +49,13 @@ last, so its names win."""
 _CONSOLE = "globalThis.console ??= { log() {} };"  # QuickJS has none, and users debug with it
 
 USERS_SECONDS = 20.0
-"""The CPU time after which a user's code is stopped. An interrupt does not reach QuickJS."""
+USERS_BYTES = 1 << 30
+"""The CPU time and the memory after which a user's code is stopped."""
 
 _BACKSLASHED = re.compile(r"(?:\\u....|\\.)+")
 
 _engines = threading.local()
-"""Each thread's script and engine, by widget. QuickJS crashes if threads share a context."""
+"""Each thread's engines, by widget. QuickJS crashes if threads share a context."""
 
 
 class NoQuickJS(ImportError):
@@ -94,18 +102,48 @@ def run(widget: Path | str, function: str, **arguments: Any) -> Any:
         raise NoQuickJS(f"still pictures need the package quickjs-ng; {hint}") from error
 
     path = path_of(widget)
-    script = linked(path)
-    engines = vars(_engines).setdefault("by_path", {})
+    script, text = linked(path), _escape_all(json.dumps(arguments))
+
+    def call_ours() -> str:
+        engines = vars(_engines).setdefault("by_path", {})
+        if path not in engines:
+            engines[path] = quickjs.Context().eval(script + _CALLER)
+        return str(engines[path](function, text))
+
+    def call_users() -> str:
+        context = quickjs.Context()
+        context.set_time_limit(USERS_SECONDS)
+        context.set_memory_limit(USERS_BYTES)
+        context.eval(_CONSOLE)
+        return str(context.eval(script + _CALLER)(function, text))
+
     try:
-        if path not in engines or engines[path][0] != script:
-            context = quickjs.Context()
-            if not path.is_relative_to(VIZ):
-                context.set_time_limit(USERS_SECONDS)
-                context.eval(_CONSOLE)
-            engines[path] = script, context.eval(script + _CALLER)
-        return json.loads(engines[path][1](function, _escape_all(json.dumps(arguments))))
+        return json.loads(call_ours() if path.is_relative_to(VIZ) else _interruptibly(call_users))
     except quickjs.JSException as error:
         raise RuntimeError(_located(str(error), path)) from None
+
+
+def _interruptibly(call: Callable[[], str]) -> str:
+    """Call QuickJS on another thread, because an interrupt does not reach it.
+
+    After an interrupt, that thread runs on until its limit.
+    """
+    if sys.platform == "emscripten":  # it has no threads, and its page stops the whole worker
+        return call()
+    result: Future[str] = Future()
+
+    def work() -> None:
+        try:
+            result.set_result(call())
+        except Exception as error:
+            traceback.clear_frames(error.__traceback__)  # the context must end on its own thread
+            result.set_exception(error)
+
+    thread = threading.Thread(target=work, name="minikafka-view", daemon=True)
+    thread.start()
+    while thread.is_alive():
+        thread.join(0.1)  # on Windows, Ctrl-C does not end a wait
+    return result.result()
 
 
 def _located(error: str, widget: Path) -> str:

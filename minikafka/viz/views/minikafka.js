@@ -6,10 +6,33 @@ import { moduleOf, View } from "./view.js";
 
 const REHEARSAL = { width: 720, frames: 100 };
 
-// A label may be a number, even 0.
+function styleOf(tag, style) {
+  if (style === undefined || typeof style === "object") return style;
+  throw new Error(`the style of a ${tag} must be an object, such as { fill: "write" }`);
+}
+
 class UsersPicture extends Picture {
-  text(x, y, words, ...more) {
-    super.text(x, y, `${words}`, ...more);
+  rect(x, y, width, height, style) {
+    super.rect(x, y, width, height, styleOf("rect", style));
+  }
+
+  line(x1, y1, x2, y2, style) {
+    if (!styleOf("line", style)?.stroke) throw new Error('a line needs a style such as { stroke: "ink" }');
+    super.line(x1, y1, x2, y2, style);
+  }
+
+  circle(x, y, radius, style) {
+    super.circle(x, y, radius, styleOf("circle", style));
+  }
+
+  path(points, style) {
+    super.path(points, styleOf("path", style));
+  }
+
+  // A label may be a number, even 0.
+  text(x, y, words, colour, size, style) {
+    if (words === undefined) throw new Error("the words of a text are undefined");
+    super.text(x, y, `${words}`, colour, size, styleOf("text", style));
   }
 }
 
@@ -32,9 +55,18 @@ class UsersView extends View {
   }
 }
 
+// The SVG attributes whose names have no hyphen.
+const ONE_WORD = `x y x1 y1 x2 y2 cx cy r rx ry d dx dy width height fill stroke opacity transform rotate class id style
+  role cursor display visibility filter mask pathLength textLength lengthAdjust`.split(/\s+/);
+
 // Throw for a shape that a browser would silently leave out, or paint black.
 function check({ tag, attributes }, colours) {
   for (const [name, value] of Object.entries(attributes)) {
+    if (!name.includes("-") && !ONE_WORD.includes(name))
+      throw new Error(
+        `the style of a ${tag} has "${name}", which is not an SVG attribute such as fill or stroke_width`,
+      );
+    if (value?.constructor === Object) throw new Error(`the ${name} of a ${tag} is an object; a style comes last`);
     if (value === undefined || /NaN|Infinity/.test(value)) throw new Error(`the ${name} of a ${tag} is ${value}`);
     if (["fill", "stroke"].includes(name) && value !== "none" && !colours.includes(value))
       throw new Error(`the theme has no colour "${value}"; it has ${colours.join(", ")}`);

@@ -62,6 +62,9 @@ class View(Widget):
     """The kernel's copy of the browser's random `greeting`, which shows that a kernel runs."""
 
     def __init__(self, *, is_built_in: bool = False, **traits: Any) -> None:
+        for name in traits:
+            if not self.has_trait(name):
+                raise TypeError(self._lacks("argument", name))
         with unopened():
             super().__init__(**traits)  # marimo calls `get_state` here, before there is a story
         self.is_built_in = is_built_in
@@ -103,6 +106,8 @@ class View(Widget):
 
     @property
     def _shown(self) -> dict[str, Any]:
+        if self.shown is View.shown and not self.file_name:
+            raise TypeError(f"{type(self).__name__}.__init__ must call super().__init__(data=…)")
         return {name: getattr(self, name) for name in (*self.shown, *FRAME)}
 
     @without_collections()

@@ -22,6 +22,7 @@ import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from difflib import get_close_matches
 from pathlib import Path
 from typing import Any, ClassVar
 from uuid import uuid4
@@ -84,6 +85,8 @@ class Widget(anywidget.AnyWidget):
     """Whether a listening simulator stands still while this widget is made, or answers a click."""
 
     def __init_subclass__(cls, *, files: Path | str = "", **more: Any) -> None:
+        if "files" in vars(cls):
+            raise TypeError(f"files is not an attribute. {cls._naming()}")
         if files:
             source = getattr(sys.modules.get(cls.__module__), "__file__", None) or "cell"
             path = os.path.abspath(Path(source).parent / files)
@@ -93,12 +96,16 @@ class Widget(anywidget.AnyWidget):
             cls.__init__ = exclusive(make) if cls._reads_runs else make  # type: ignore[method-assign]
         super().__init_subclass__(**more)
 
+    @classmethod
+    def _naming(cls) -> str:
+        name = cls.__name__
+        return f'{name} must name its JavaScript file: class {name}(View, files="…")'
+
     # anywidget reads these two when a widget is made. For a path, it would start a thread.
     @property
     def _esm(self) -> str:
         if not hasattr(self, "files"):
-            name = type(self).__name__
-            raise TypeError(f'{name} must name its JavaScript file: class {name}(View, files="…")')
+            raise TypeError(self._naming())
         return module(self.files)
 
     @property
@@ -110,7 +117,16 @@ class Widget(anywidget.AnyWidget):
         exclusively(notify, event) if self._reads_runs else notify(event)
 
     def __setattr__(self, name: str, value: Any) -> None:
+        """Only a widget's own methods may add an attribute, so that a misspelt one is an error."""
+        is_known = name.startswith("_") or hasattr(type(self), name) or name in vars(self)
+        if not is_known and sys._getframe(1).f_locals.get("self") is not self:
+            raise AttributeError(self._lacks("attribute", name))
         super().__setattr__(name, plain_scalar(value))
+
+    def _lacks(self, kind: str, name: str) -> str:
+        similar = get_close_matches(name, self.trait_names(), n=1, cutoff=0.75)
+        hint = f". Did you mean {similar[0]!r}?" if similar else ""
+        return f"{type(self).__name__} has no {kind} {name!r}{hint}"
 
     def open(self) -> None:
         """Connect the widget to the browser, reopening it if it was closed."""

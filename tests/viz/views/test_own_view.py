@@ -3,6 +3,8 @@
 import re
 import runpy
 import sys
+import threading
+from _thread import interrupt_main
 from importlib import import_module
 
 import pytest
@@ -16,6 +18,7 @@ from minikafka.viz.render.page import page
 from minikafka.viz.render.theme import DARK, LIGHT
 from tests.viz.javascript import evaluated
 from tests.viz.views.helpers import show as show
+from tests.waiting import wait_until
 
 MANUAL = (VIZ.parents[1] / "docs/teaching.md").read_text(encoding="utf-8")
 SOURCES = dict(re.findall(r"^\S+ sizes\.(py|js)\n(.*?)```", MANUAL, re.DOTALL | re.MULTILINE))
@@ -112,6 +115,12 @@ def test_a_missing_file_is_named_with_its_folder(folder):
         ("picture.width /", "width /", ", line 12: ReferenceError: width is not defined"),
         ("step.ends[log] ?? 0", "step.ends[log].valueOf()", ", line 14: TypeError"),  # early frame
         ('"write"', '"red"', ': Error: the theme has no colour "red"'),
+        ('{ fill: "write" }', '"write"', ", line 16: Error: the style of a rect must be an"),
+        ("{ fill:", "{ colour:", ': Error: the style of a rect has "colour"'),
+        ("{ fill:", "{ strokeWidth: 2, fill:", ': Error: the style of a rect has "strokeWidth"'),
+        (", 16, {", ", {", ": Error: the height of a rect is an object"),
+        ("picture.rect(", "picture.line(", ", line 16: Error: a line needs a style"),
+        ("viewOf(stepsOf, draw)", "{ stepsOf, draw }", r": Error: .* viewOf\(stepsOf, draw\)"),
         ("44 * row + 20", "44 * log", ": Error: the y of a rect is NaN"),
         ("picture.height =", "picture.tall =", ": Error: .* must set the picture's height"),
         ("return steps;", "return [];", ": Error: the steps must be"),
@@ -134,6 +143,59 @@ def test_an_endless_loop_is_stopped(folder, monkeypatch):
     edit(folder, "return steps;", "while (true);")
     with pytest.raises(RuntimeError, match=r"sizes\.js.*: it does not finish"):
         sizes()
+
+
+@pytest.mark.real_time
+def test_an_endless_loop_can_be_interrupted_and_the_next_attempt_works(folder, monkeypatch):
+    def drawing():
+        return [each for each in threading.enumerate() if each.name == "minikafka-view"]
+
+    def interrupt():
+        wait_until(drawing)
+        interrupt_main()
+
+    monkeypatch.setattr(javascript, "USERS_SECONDS", 2)
+    edit(folder, "return steps;", "while (true);")
+    with pytest.raises(KeyboardInterrupt):
+        threading.Thread(target=interrupt).start()
+        sizes()
+    [looping] = drawing()
+    edit(folder, "grows to", "rises to")
+    assert sizes().text() == "orders-2 rises to offset 3."
+    looping.join()
+
+
+def test_a_mistake_in_the_class_is_named(folder):
+    class Own(viz.View, files=folder / "sizes"):
+        pass
+
+    class Forgetful(Own):
+        def __init__(self):
+            self.data = []
+
+    with pytest.raises(TypeError, match=r"Own has no argument 'titel'\. Did you mean 'title'"):
+        Own(data=[], titel="Logs")
+    with pytest.raises(TypeError, match=r"Forgetful.__init__ must call super\(\).__init__"):
+        Forgetful().svg()
+    with pytest.raises(TypeError, match=r'not an attribute.* class Other\(View, files="…"\)'):
+
+        class Other(viz.View):
+            files = "sizes"
+
+
+def test_only_a_views_own_methods_can_add_an_attribute(folder):
+    class Own(viz.View, files=folder / "sizes"):
+        def remember(self):
+            self.latest = 1
+
+    own = Own(data=[])
+    own.remember()
+    own.latest = 2
+    for view in own, viz.Segments():
+        for name in "more", "titel":
+            with pytest.raises(AttributeError, match=f"has no attribute '{name}'"):
+                setattr(view, name, True)
+            assert not hasattr(view, name)
 
 
 def test_data_must_be_json_and_is_not_drawn_if_it_is_missing(folder):
