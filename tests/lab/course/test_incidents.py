@@ -220,6 +220,25 @@ def test_a_verdict_needs_both_the_cause_and_the_remedy(monkeypatch: pytest.Monke
     assert accepted == ["16.1"]
 
 
+def test_a_remedy_that_acts_on_the_notebooks_incident_is_told_to_use_its_argument() -> None:
+    given, minimum = Incident(3), {"min.insync.replicas": 2}
+    before = given.sim.now
+
+    def verdict(remedy: Remedy) -> str:
+        return check("16.3", (given, "min.insync.replicas", remedy)).why
+
+    for remedy in [
+        lambda it: given.admin.alter_configs({("topic", it.topic): minimum}),
+        lambda it: given.deploy("producer", acks=1),
+    ]:
+        assert "must act on its argument `it`, and not on `incident_3`" in verdict(remedy)
+    assert given.sim.now == before
+    only_reads = verdict(lambda it: it.admin.alter_configs({("topic", given.topic): minimum}))
+    assert only_reads.startswith("you found the cause")
+    useless = verdict(nothing)
+    assert "does not solve it" in useless and "harm" not in useless
+
+
 @pytest.mark.sample(every=8)
 @pytest.mark.parametrize(
     ("number", "name"),

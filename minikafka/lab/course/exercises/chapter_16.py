@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from functools import partial
+from inspect import signature
 from typing import Any
 
 from minikafka.lab.course.exercises.loop_limit import limited
 from minikafka.lab.course.exercises.verdict import Explained
-from minikafka.lab.course.incidents import Incident
+from minikafka.lab.course.incidents import Incident, OtherIncident
 from minikafka.lab.course.incidents.faults import CAUSES, FAULTS
 from minikafka.lab.course.incidents.graph import graph_of
 from minikafka.lab.course.incidents.outcome import HARMS, RECOVERY_MS, harms_after
@@ -48,17 +49,29 @@ def _judge(number: int, answer: Any) -> Explained:
     incident = Incident(number, given.sim.seed)
 
     def apply() -> None:
-        with limited(remedy):
-            remedy(incident)
+        try:
+            with limited(remedy):
+                incident._apply(remedy)
+        except OtherIncident:
+            own = next(iter(signature(remedy).parameters))
+            raise AssertionError(
+                f"your remedy must act on its argument `{own}`, and not on `incident_{number}` or "
+                f"another incident. The check replays the incident, and passes that as `{own}`."
+            ) from None
 
     harms = harms_after(incident._system, apply)
     is_right = cause == FAULTS[number].cause
-    found = "the cause is right, but the remedy does harm." if harms else "you found the cause."
+    found = "the cause is right, but the remedy does not solve it."
+    found = found if harms else "you found the cause."
     lines = [
         found if is_right else f"the cause is not {name!r}.",
         *([f"The list’s name for it is {cause!r}."] if is_right and name != cause else []),
         f"{RECOVERY_MS // 1_000} s after your remedy, "
-        + ("these records are harmed:" if harms else "the group keeps up, and has every record."),
+        + (
+            "the shop counts these records:"
+            if harms
+            else "the group keeps up, and has every record."
+        ),
         *(f"{count:5} {HARMS[name]}" for name, count in harms.items()),
     ]
     draw = partial(graph_of, incident._system, "The run with your remedy")

@@ -16,14 +16,25 @@ Only `Incident` is public.
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from contextvars import ContextVar
 from typing import Any
 
+from minikafka.engine.admin import Admin
 from minikafka.lab.course.incidents.faults import ALARM_MS, FAULTS
 from minikafka.lab.course.incidents.graph import graph_of
 from minikafka.lab.course.incidents.outcome import alarm
 from minikafka.lab.course.incidents.reports import VIEWS
 from minikafka.lab.course.incidents.services import System
+from minikafka.simulator.machine import SimulatedBroker
+from minikafka.simulator.simulator import Simulator
 from minikafka.support.numeric import plain
+
+_remedied: ContextVar[Incident] = ContextVar("remedied")
+
+
+class OtherIncident(BaseException):
+    """A remedy acts on an incident other than its argument. It must not catch this."""
 
 
 class Incident:
@@ -37,12 +48,7 @@ class Incident:
     the names and numbers, but not the cause. As the last line of a cell, an incident shows a graph
     of the consumer lag so far.
 
-    An incident has these attributes:
-
-    - `topic`, `group`: the names of the topic and the consumer group.
-    - `admin`: an `Admin` client for the cluster.
-    - `brokers`: the simulated brokers, by id.
-    - `sim`: the simulator.
+    Its attributes `topic` and `group` are the names of the topic and the consumer group.
     """
 
     def __init__(self, number: int, seed: int = 0) -> None:
@@ -56,8 +62,32 @@ class Incident:
         FAULTS[number].begin(system)
         system.sim.run(ALARM_MS)
         self._alarm = f"at {system.now_ms / 1_000:.0f} s, {alarm(system)}"
-        self.sim, self.admin, self.brokers = system.sim, system.admin, system.brokers
         self.topic, self.group = system.topic, system.group
+
+    @property
+    def sim(self) -> Simulator:
+        """The simulator that runs this incident."""
+        return self._to_change().sim
+
+    @property
+    def admin(self) -> Admin:
+        """An `Admin` client for the cluster."""
+        return self._to_change().admin
+
+    @property
+    def brokers(self) -> dict[int, SimulatedBroker]:
+        """The simulated brokers, by id."""
+        return self._to_change().brokers
+
+    def _to_change(self) -> System:
+        if _remedied.get(self) is not self:
+            raise OtherIncident
+        return self._system
+
+    def _apply(self, remedy: Callable[[Incident], object]) -> None:
+        """Call a remedy, which may change only this incident."""
+        with _remedied.set(self):
+            remedy(self)
 
     def __repr__(self) -> str:
         return (
@@ -89,5 +119,5 @@ class Incident:
         - `instances` (consumer): the number of consumers.
         - `bad_records` (consumer): how to handle a bad record, either "retry" or "dead_letter".
         """
-        self._system.deploy(service, settings)
+        self._to_change().deploy(service, settings)
         self.group = self._system.group
