@@ -63,7 +63,8 @@
 # This confluent-kafka program writes ten orders a second, and then reads the topic back. An order
 # is lost if it was acknowledged but never read. Run `count_losses()` in a new cell at the end of
 # the page, and press **isolate broker 1** in the first 30 s. The program writes for 50 s, and then
-# heals all links. Try it again with `count_losses(acks="all")`.
+# heals all links. Try it again with `count_losses(acks="all")`. Each call first lets broker 1 lead
+# its partition again, so that only `acks` differs.
 
 
 # %% tags=["needs-sockets", "real-time", "nbval-ignore-output"]
@@ -77,6 +78,7 @@ def count_losses(acks=1, seconds=50):
         if error is None:
             acknowledged.add(message.value())
 
+    restore_leaders()
     producer = Producer(shop | {"acks": acks})
     for n in range(10 * seconds):
         producer.produce("orders", f"{name}-{n}", partition=n % 3, on_delivery=on_delivery)
@@ -107,6 +109,20 @@ def read_back(shop, name):
         while not read.issuperset(ends):
             read.update(message.value() for message in consumer.consume(1000, timeout=0.2))
     return read
+
+
+# %% tags=["needs-sockets", "real-time", "nbval-ignore-output"]
+def restore_leaders():
+    """Give each partition back to its first leader, as Kafka itself does every five minutes."""
+    deadline = time.monotonic() + 20
+    with sim.admin() as admin:
+        while True:
+            try:
+                return admin.elect_leaders([("orders", partition) for partition in range(3)])
+            except mk.KafkaError as error:  # a broker that has just returned must catch up first
+                if time.monotonic() > deadline:
+                    return print(f"Not every broker leads a partition in this run: {error}")
+                time.sleep(0.5)
 
 
 # %% [markdown]

@@ -151,6 +151,21 @@ def test_the_example_counts_the_losses_that_the_simulator_counts(
     assert (lost > 0) == has_losses
 
 
+@pytest.mark.release
+def test_the_same_fault_loses_orders_in_a_second_run_too(page, capsys):
+    pytest.importorskip("confluent_kafka", reason="needs confluent-kafka")
+    sim = page["sim"]
+    for _ in range(2):
+        sent = len(sim.records())
+        with ThreadPoolExecutor() as pool:
+            counting = pool.submit(page["count_losses"], seconds=25)
+            wait_until(sim.records, lambda rows, sent=sent: len(rows) > sent + 3, pause_s=0.5)
+            page.press("isolate broker 1")
+            counting.result()
+        acknowledged, lost = map(int, re.findall(r"\d+", capsys.readouterr().out))
+        assert acknowledged == 250 and lost > 0
+
+
 def test_run_all_needs_no_confluent_kafka(page, monkeypatch):
     monkeypatch.setitem(sys.modules, "confluent_kafka", None)
     page.run_all()
