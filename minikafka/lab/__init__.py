@@ -14,6 +14,8 @@ Helpers for the chapters:
 
     ask, check, Incident                 a chapter's questions, exercises and broken systems
     predict, reveal                      ask your own question, and show the result
+    grade                                grade submitted notebooks
+    explain_mistakes                     name the causes of beginners' errors
     Progress, contents                   your progress, and the table of contents
     show_rule, show_tiny                 show the source of a rule or of the tiny Kafka
     show_case, show_logs, show_tables    draw simple diagrams

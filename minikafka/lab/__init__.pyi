@@ -9,6 +9,7 @@ from .course.chapters import Progress as Progress
 from .course.chapters import contents as contents
 from .course.exercises import check as check
 from .course.exercises.chapter_20 import shop_layout as shop_layout
+from .course.grading import grade as grade
 from .course.helpers.billing import run_service as run_service
 from .course.helpers.database import Database as Database
 from .course.helpers.diagrams import show_case as show_case
@@ -16,6 +17,7 @@ from .course.helpers.diagrams import show_logs as show_logs
 from .course.helpers.fault_buttons import fault_buttons as fault_buttons
 from .course.helpers.live_chart import LiveChart as LiveChart
 from .course.helpers.live_chart import goal as goal
+from .course.helpers.mistakes import explain_mistakes as explain_mistakes
 from .course.helpers.optional_packages import has_package as has_package
 from .course.helpers.real_brokers import real_brokers as real_brokers
 from .course.helpers.real_cluster import RealCluster as RealCluster

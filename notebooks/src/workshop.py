@@ -26,8 +26,10 @@
 # %% jupyter={"source_hidden": true}
 # Imports, and a helper for task 4
 import minikafka as mk
-from minikafka.lab import ask, check
+from minikafka.lab import ask, check, explain_mistakes
 from minikafka.viz import Failover, Groups, Offsets, Replication
+
+explain_mistakes()
 
 
 def work(members):
@@ -364,7 +366,7 @@ a.subscribe("orders")
 members = [a]  # TODO
 billed = work(members)  # they poll in turns
 print("billing got:", billed)
-check("workshop.group", (sim, billed))
+check("workshop.group", (sim, billed, members))
 
 # %% [markdown]
 # <details><summary>Hint</summary>

@@ -351,6 +351,7 @@ def test_a_participant_gets_help_with_mistakes_and_can_stop_a_loop(browser, serv
     page.keyboard.press("Shift+Enter")
     assert "Python has stopped" in participant.press("Stop")
     assert "hello" in participant.run('check = None\nprint("hello")')
+    assert "takes one order" in participant.solve("send", {'b"tea"': '[b"tea", b"bun"]'})
     assert "accepted" in participant.solve("send")
 
     page.keyboard.press("Escape")
@@ -365,6 +366,28 @@ def test_a_participant_gets_help_with_mistakes_and_can_stop_a_loop(browser, serv
     verdict = participant.slide.locator(".mk-verdict", has_text="accepted").bounding_box()
     room = participant.slide.bounding_box()
     assert 0 <= verdict["y"] < verdict["y"] + verdict["height"] <= room["y"] + room["height"] + 1
+    visit.leave()
+
+
+@pytest.mark.release
+@pytest.mark.parametrize("is_projected", [False, True])
+def test_an_endless_poll_loop_shows_its_warning_while_it_runs(browser, server, is_projected):
+    if not shutil.which("npm"):
+        pytest.skip("needs npm to download Pyodide")
+    visit = open_deck(browser, server, "workshop.html#4")
+    participant = Teacher(visit.page)
+    if is_projected:
+        participant.press("Projector")
+    loop = {"for record": "while True:\n  for record", "    billed.append": "      billed.append"}
+    participant.slide.locator("textarea").fill(edited(solved("read"), loop))
+    visit.page.keyboard.press("Shift+Enter")
+    warning = participant.slide.get_by_text("If its loop never ends, press the stop button")
+    warning.wait_for()
+    assert warning.evaluate("it => it.scrollHeight <= it.clientHeight")
+    assert participant.slide.locator(".mk-verdict, .widget").count() == 0
+    assert "Python has stopped" in participant.press("Stop")
+    if not is_projected:
+        assert "record.value`, without" in participant.solve("read", {".value": ".value()"})
     visit.leave()
 
 

@@ -37,6 +37,7 @@ MAY_USE_WORLD = (
     ),
     "tiny/__main__.py",
     "testing/",  # starts a broker process
+    "lab/course/grading.py",  # starts kernels
     "lab/course/helpers/real_cluster.py",  # starts servers for the chapters
     "lab/course/helpers/real_process.py",  # and clients
     "simulator/programs/aio/",  # replaces them for a user's program

@@ -6,6 +6,8 @@
 The status is "ok", "error" or "skipped". A cell is skipped when it needs sockets, or a name that a
 skipped cell would have defined. That works for edited cells too. In a chapter, such a cell also has
 the tag "needs-sockets", so that its page can say so before Python runs.
+
+A warning is also sent at once, as {"warning": "…"}, because it may be about a loop that never ends.
 """
 
 from __future__ import annotations
@@ -18,6 +20,7 @@ import pprint
 import symtable
 import sys
 import traceback
+import warnings
 from collections.abc import Callable
 from contextlib import ExitStack, redirect_stderr, redirect_stdout
 from types import ModuleType
@@ -30,6 +33,7 @@ from kernel.standins import NeedsSockets
 from minikafka import Simulator, viz
 from minikafka.lab.course import progress
 from minikafka.lab.course.exercises.verdict import Verdict
+from minikafka.lab.course.helpers.mistakes import explain
 from minikafka.lab.course.helpers.show_rule import link_to_pages
 from minikafka.viz.render.page import own_state
 from minikafka.viz.views.overview.output import is_drawn
@@ -70,6 +74,20 @@ class Kernel:
                     send(json.dumps({"model": self.comm_id, "changes": data["state"]}))
 
         comm.create_comm = Comm
+        warnings.showwarning = self._warn
+
+    def _warn(
+        self,
+        message: Warning | str,
+        category: type[Warning],
+        filename: str,
+        lineno: int,
+        file: object = None,
+        line: str | None = None,
+    ) -> None:
+        sys.stderr.write(warnings.formatwarning(message, category, filename, lineno, line))
+        if sys.stderr is self._printed:  # a cell is running
+            self._send(json.dumps({"warning": _cut(str(message))}))
 
     def receive(self, text: str) -> None:
         """Handle a message from the page."""
@@ -127,6 +145,7 @@ class Kernel:
 
     def _run(self, code: str) -> dict[str, Any]:
         self._clear()
+        self._variables.pop("__warningregistry__", None)  # a second run warns again
         status = "ok"
         try:
             with redirect_stdout(self._printed), redirect_stderr(self._printed):
@@ -141,6 +160,7 @@ class Kernel:
                 self._skipped_names |= {each.get_name() for each in symbols if each.is_local()}
             else:
                 status = "error"
+                explain(error, self._variables)
                 self._outputs.append({"error": _cut(_traceback(error))})
         outputs = [*map(self._with_state, self._outputs)]
         return {"status": status, "outputs": outputs, "accepted": progress.done().exercises}

@@ -3,6 +3,7 @@
 //     from the page               to the page
 //                                 { result }         Python has started
 //     { code, functions }         { result }         a cell, and its outputs
+//                                 { warning }        from the cell that is still running
 //     { model, changes }          { model, changes } the state of a widget
 //     { box, control, value }     { box }            a slider has moved, and its box after that
 //                                 { closed }         a widget is gone

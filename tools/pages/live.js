@@ -14,6 +14,7 @@ class Kernel {
     this.worker.onerror = event => onFailure(event.message ?? WORKER);
     this.worker.onmessage = ({ data }) => {
       if ("failure" in data) onFailure(data.failure);
+      else if ("warning" in data) this.onWarning?.(data.warning);
       else if (data.model) this.models[data.model]?.update(data.changes);
       else if (data.closed) delete this.models[data.closed];
       else if (data.box) this.choices.shift()(this.connect(data.box));
@@ -24,7 +25,8 @@ class Kernel {
 
   nextResult() { return new Promise(resolve => { this.resolve = resolve; }); }
 
-  run(code) {
+  run(code, onWarning) {
+    this.onWarning = onWarning;
     this.worker.postMessage({ code, functions: load("functions") });
     return this.nextResult();
   }
@@ -134,7 +136,7 @@ class Cell {
   async run(kernel) {
     this.status = "running";
     const { code } = this;
-    const { status, outputs, accepted, functions } = await kernel.run(code);
+    const { status, outputs, accepted, functions } = await kernel.run(code, text => this.showWarning(text));
     store("exercises", [...new Set(accepted.concat(load("exercises") ?? []))]);
     if (Object.keys(functions).length) store("functions", { ...load("functions"), ...functions });
     if (status === "skipped") {
@@ -153,6 +155,14 @@ class Cell {
     this.status = status;
     this.root.dispatchEvent(new Event("ran"));
     if (code !== this.original && !this.isEdited) this.root.dispatchEvent(new Event("restored")); // while it ran
+  }
+
+  // The cell may never end, so its warning replaces the outputs of the earlier run.
+  showWarning(text) {
+    this.isLive = true;
+    release(create("div", {}, ...this.outputs.children));
+    this.outputs.append(create("pre", { className: "output error", tabIndex: 0, textContent: text }));
+    this.root.dispatchEvent(new Event("warned"));
   }
 
   // The stored outputs belong to the original code, so an edited cell shows none.

@@ -155,6 +155,7 @@ function createSlide(parts) {
   const flip = () => showPicture(slide, !slide.matches(".with-picture"));
   header.append(create("button", { className: "flip", onclick: flip }, WORDS.picture));
   task.addEventListener("ran", () => showResult(slide, task.querySelector(".outputs")));
+  task.addEventListener("warned", () => showPicture(slide, false));
   return slide;
 }
 

@@ -4,6 +4,7 @@ chapters.py         the chapters in their order
 exercises/          `check`, and each chapter's exercises (.py) and question cards (.toml)
 predictions.py      `ask`, which shows a card
 chapter_files.py    finds those files, for the course's chapters and for a teacher's
+grading.py          `grade`, which runs students' notebooks; submissions.py finds them
 build_kafka/        the lessons of *Build Kafka*
 incidents/          the broken systems of chapter 16
 helpers/            the other functions that the chapters' cells import

@@ -7,6 +7,7 @@ import re
 import subprocess
 import sys
 import zipfile
+from io import BytesIO
 from pathlib import Path
 
 import pytest
@@ -15,10 +16,13 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 
 from nbformat.v4 import new_code_cell, new_notebook
 
-from minikafka.lab import ask, check
-from minikafka.lab.course import progress
+from minikafka.lab import ask, check, grade
+from minikafka.lab.course import progress, submissions
 from minikafka.lab.course.exercises import loop_limit
+from minikafka.lab.course.exercises.verdict import YOUR_TURN
 from tests.compat.test_upgrade import build_wheel
+
+from .workshop import CELLS, TASKS, solved
 
 ROOT = Path(__file__).parents[3]
 PAGE = (ROOT / "docs/teaching.md").read_text(encoding="utf-8")
@@ -26,6 +30,7 @@ BLOCKS = re.findall(r"^```(?:python|toml|js)\n(.*?)^```", PAGE, re.DOTALL | re.M
 FILES = {block.split()[1]: block for block in BLOCKS if block.startswith(("#", "//"))}
 CARD, OFFSET, SEND = (block for block in BLOCKS if block not in FILES.values())
 RIGHT_OFFSET, RIGHT_SEND = OFFSET.replace("...", "3"), SEND.replace("key=order", "key=customer")
+WRONG_SEND = SEND.replace("key=order.encode()", 'key=order.encode("ascii")')
 
 
 @pytest.fixture(autouse=True)
@@ -51,7 +56,7 @@ def exercise(body):
 
 
 def test_an_accepted_answer_is_stored_beside_those_of_the_course():
-    assert repr(check("keys.offset", 2)).startswith("not yet: her partition has three records")
+    assert repr(check("keys.offset", 2)).startswith("not yet: each record takes one offset")
     assert progress.done().exercises == []
     assert check("keys.offset", 3) and check("00.1", (10, 4, 6))
     assert progress.done().exercises == ["00.1", "keys.offset"]
@@ -62,6 +67,9 @@ def test_a_damaged_progress_file_keeps_the_ticks_of_all_chapters(tmp_path):
     write(tmp_path / "progress.json", json.dumps({"exercises": ticks}, ensure_ascii=False)[:-1])
     with pytest.warns(UserWarning, match="damaged"):
         assert progress.done().exercises == ticks
+
+
+RAISES = "import pytest\n    with pytest.raises(KeyError): answer({})"
 
 
 def fails(_=None):
@@ -80,6 +88,10 @@ def fails(_=None):
         ("answer()", lambda: sys.exit(), "not yet: your code raised SystemExit"),
         ("answer()", lambda: typo, "not yet: your code raised NameError"),  # noqa: F821
         ("def f(n): assert n, 'zero.'\n    answer(f)", lambda f: f(0), "not yet: zero."),
+        (RAISES, lambda record: record.get("price"), "not yet: DID NOT RAISE"),
+        (RAISES, lambda record: record["price"], "accepted: well done."),
+        (RAISES, lambda record: 1 / 0, "not yet: your code raised ZeroDivisionError"),
+        ("import pytest; pytest.fail('a hint.')", 1, "not yet: a hint."),
         ("answer.plan", sys, "not yet: with this answer, line 2 of chapter_mine.py raised Attrib"),
         ("answer + 1", None, "not yet: with this answer, line 2 of chapter_mine.py raised TypeE"),
     ],
@@ -87,6 +99,26 @@ def fails(_=None):
 def test_the_verdict_says_who_has_failed(body, answer, verdict):
     exercise(body)
     assert repr(check("mine.a", answer)).startswith(verdict)
+
+
+def test_an_exercise_says_your_turn_until_its_answer_changes():
+    def given(producer, customer, order):
+        """Neither this text nor a comment counts."""
+        producer.send("orders", order.encode(), key=order.encode())  # TODO
+
+    def empty(producer, customer, order): ...
+
+    def begun(producer, customer, order):
+        producer.send("orders", order.encode(), key=order.upper().encode())
+
+    def headings(name, *answers):
+        return [repr(check(name, answer))[:7] for answer in answers]
+
+    assert headings("keys.send", given, empty, begun) == ["Your tu", "Your tu", "not yet"]
+    assert headings("keys.offset", ..., 0, 3) == ["Your tu", "not yet", "accepte"]
+    assert "offset" not in check("keys.offset", ...)._repr_html_()
+    write("chapter_mine.py", "start_a = [1]\ndef exercise_a(answer): assert answer.pop() == 2")
+    assert headings("mine.a", [1], [3], [2]) == ["Your tu", "not yet", "accepte"]
 
 
 @pytest.mark.parametrize("view", ["['a view']", "lambda: ['a view']"])
@@ -115,7 +147,7 @@ def test_an_edit_counts_at_once_even_if_it_keeps_the_size_and_is_undone():
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
 def test_files_are_read_as_windows_saves_them(encoding):
     for name in "chapter_keys.py", "chapter_keys.toml":
-        text = FILES[name].replace("three", "세")
+        text = FILES[name].replace("three", "세").replace("each record", "세 records")
         Path(name).write_text(text, encoding=encoding, newline="\r\n")
     assert "세 records" in check("keys.offset", 1).why
     assert "세 partitions" in ask("keys.spread").question.title
@@ -176,10 +208,19 @@ def test_a_card_is_stored_under_its_id_and_follows_edits():
     question = ask("keys.spread", "anything").question
     question.answer = "3"
     assert (question.choices, question.caption) == (["1", "2", "3"], "")
-    assert progress.done().predictions["keys.spread"] == {"answer": "3", "actual": "1", "within": 0}
+    stored = {"answer": "3", "actual": "1", "within": 0, "choices": ["1", "2", "3"]}
+    assert progress.done().predictions["keys.spread"] == stored
     write("chapter_keys.toml", FILES["chapter_keys.toml"] + 'evidence = "tea"\nde.why = "Darum."')
     edited = ask("keys.spread", "anything", language="de").question
     assert (edited.answer, edited.why) == ("3", "Darum.") and "differs" in edited.caption
+
+
+@pytest.mark.parametrize("table", ["[2.1]", '["2.1"]'])
+def test_a_cards_name_may_have_a_dot_and_its_numbers_keep_their_digits(table):
+    words = 'question = "?"\nchoices = [0.00005, 0.03125, 1e6]\nanswer = 0.03125\nwhy = "."'
+    write("chapter_week.toml", f"{table}\n{words}")
+    question = ask("week.2.1").question
+    assert (question.actual, question.choices) == ("0.03125", ["0.00005", "0.03125", "1,000,000"])
 
 
 @pytest.mark.parametrize(
@@ -234,7 +275,16 @@ def notebook(*cells):
 
 @pytest.mark.real_time
 def test_the_example_runs_in_a_notebook(python, installed, lesson):
-    cells = CARD, OFFSET, SEND, RIGHT_OFFSET, RIGHT_SEND, "Sizes(sim)", "print(mk.__file__)"
+    cells = (
+        CARD,
+        OFFSET,
+        SEND,
+        WRONG_SEND,
+        RIGHT_OFFSET,
+        RIGHT_SEND,
+        "Sizes(sim)",
+        "print(mk.__file__)",
+    )
     write("keys.ipynb", notebook(*cells))
     done = python("-c", "import nbclient.cli as c; c.main()", "--inplace", "keys.ipynb", cwd=lesson)
     assert done.returncode == 0, done.stderr
@@ -243,7 +293,7 @@ def test_the_example_runs_in_a_notebook(python, installed, lesson):
     assert "".join(where["text"]).startswith(str(installed))
     assert re.search(r"(?s)Ada's three.*The answer: 1.*<img", "".join(card["data"]["text/html"]))
     assert ["".join(each["data"]["text/plain"]) for each in verdicts] == [
-        "not yet: her partition has three records, and offsets start at 0.",
+        *[f"Your turn. {YOUR_TURN}"] * 2,
         "not yet: Ada's orders are in 2 partitions. What decides that?",
         "accepted: well done.",
         "accepted: one key means one partition, so Ada's orders keep their sequence.",
@@ -252,18 +302,32 @@ def test_the_example_runs_in_a_notebook(python, installed, lesson):
     assert progress.done().exercises == ["keys.offset", "keys.send"]
 
 
-def graded(python, lesson, submissions):
+def zipped(files):
+    with zipfile.ZipFile(data := BytesIO(), "w") as archive:
+        for name, content in files.items():
+            archive.writestr(name, content)
+    return data.getvalue()
+
+
+def hand_in(files):
+    Path("../submissions/.ipynb_checkpoints").mkdir(parents=True)
+    for name, content in files.items():
+        path = Path("../submissions", name)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(content if isinstance(content, bytes) else content.encode())
+
+
+def grades():
     """The rows of grades.csv by their first column."""
-    (lesson.parent / "submissions/.ipynb_checkpoints").mkdir(parents=True)
-    for name, text in submissions.items():
-        write(lesson.parent / "submissions" / name, text)
-    done = python("grade.py", cwd=lesson.parent)
-    assert done.returncode == 0, done.stderr
-    text = (lesson.parent / "grades.csv").read_bytes().decode()
-    heading, *rows = csv.reader(text.splitlines())
-    assert heading == ["\ufefffile", "keys.offset", "keys.send", "notes"]
-    assert len(rows) == len(submissions)
+    heading, *rows = csv.reader(Path("../grades.csv").read_bytes().decode().splitlines())
+    assert (heading[0], heading[-1]) == ("\ufefffile", "notes")
     return {name: others for name, *others in rows}
+
+
+def graded(files, exercises=("keys.offset", "keys.send"), **options):
+    hand_in(files)
+    grade(exercises, lesson=".", submissions="../submissions", output="../grades.csv", **options)
+    return grades()
 
 
 @pytest.mark.real_time
@@ -272,44 +336,105 @@ def test_each_submission_gets_its_own_row(python, lesson, tmp_path):
     write("chapter_keys.py", "from sizes import Sizes\n" + FILES["chapter_keys.py"])
     teachers = (tmp_path / "progress.json").read_bytes()
     raising = "def send(*_): raise ValueError('나쁜;=1+1\\n@A1')"
-    rows = graded(
-        python,
-        lesson,
+    later = "next_offset = send = None\nopen('sizes.py', 'w')"
+    own = OFFSET.replace("...", "__import__('mine').OFFSET")
+    bobs = {
+        "lesson/keys.ipynb": notebook("%load_ext rich", CARD, own, WRONG_SEND),
+        "lesson/mine.py": "OFFSET = 3",
+        "lesson/chapter_keys.py": "def exercise_send(answer): pass",
+        "__MACOSX/lesson/._keys.ipynb": b"\0\5",
+    }
+    hand_in(
         {
-            "ada.ipynb": notebook(CARD, RIGHT_OFFSET, RIGHT_SEND, "open('sizes.py', 'w')"),
-            "bob.ipynb": notebook(CARD, RIGHT_OFFSET, SEND),
+            "ada.ipynb": notebook(CARD, RIGHT_OFFSET, RIGHT_SEND, later),
+            "bob.zip": zipped(bobs),
+            "eve/keys.ipynb": notebook(OFFSET),
+            "eve/keys-Copy1.ipynb": notebook(RIGHT_OFFSET),
             "=1+1 김.ipynb": "\ufeff" + notebook("next_offset = 3\n%cd ..", "exit()", raising),
-            "cut.ipynb": notebook(CARD)[:90],
-            "odd.ipynb": notebook(CARD).replace('"source"', '"other"'),
-        },
+        }
     )
-    for name in "ada.ipynb", "bob.ipynb":
-        assert " ".join(f"| {' | '.join([name, *rows[name]])} |".split()) in PAGE
+    done = python("grade.py", cwd=lesson.parent)
+    assert done.returncode == 0, done.stderr
+    rows = grades()
     raised = "keys.send: your code raised ValueError: 나쁜;'=1+1 @A1"
-    assert rows["'=1+1 김.ipynb"] == ["1", "0", raised]
-    for name in "cut.ipynb", "odd.ipynb":
-        assert rows[name][:2] == ["", ""] and "cannot be read" in rows[name][2]
+    assert rows.pop("'=1+1 김.ipynb") == ["1", "0", raised]
+    assert [*rows] == ["ada.ipynb", "bob.zip", "eve"]
+    for name, row in rows.items():
+        assert " ".join(f"| {' | '.join([name, *row])} |".split()) in PAGE
     assert (tmp_path / "progress.json").read_bytes() == teachers
     assert Path("sizes.py").read_text("utf-8") == FILES["sizes.py"]
 
 
+@pytest.mark.parametrize(
+    ("name", "content", "cause"),
+    [
+        ("a.ipynb", notebook(CARD)[:90], "a.ipynb is not a notebook"),
+        ("a.ipynb", notebook(CARD).replace('"source"', '"other"'), "a.ipynb is not a notebook"),
+        ("a.pdf", b"%PDF\xff", "a.pdf is not a notebook"),
+        ("a.zip", zipped({"keys.ipynb": notebook()})[:60], "a.zip cannot be unpacked"),
+        ("a.zip", zipped({"k.ipynb": "first"}).replace(b"first", b"other"), "Bad CRC"),
+        ("a.zip", zipped({"__MACOSX/._keys.ipynb": ""}), "it has no notebook."),
+        ("a.zip", zipped({"keys.ipynb": " " * 10_001}), "its files have more than"),
+        ("a/keys.py", "", "it has no notebook, but only keys.py"),
+        ("a/b.ZIP", zipped({"b.ipynb": notebook(), "c.ipynb": notebook()}), "b.ipynb, c.ipynb"),
+        *[
+            ("a.zip", zipped({"keys.ipynb": notebook(), name: ""}), "points outside the archive")
+            for name in ["../x", "a\\..\\..\\x", "/x", "C:x", "a/C:/x"]
+        ],
+    ],
+    ids=lambda value: value if isinstance(value, str) and len(value) < 50 else "",
+)
+def test_a_submission_that_cannot_be_graded_gets_no_scores_and_the_cause(
+    name, content, cause, monkeypatch
+):
+    monkeypatch.setattr(submissions, "MAX_BYTES", 10_000)
+    [(*scores, note)] = graded({name: content}).values()
+    assert scores == ["", ""] and cause in note
+
+
+@pytest.mark.real_time
+def test_each_task_of_the_workshop_is_graded_where_it_stands():
+    """The student hands in the whole course. Their task 2 raises, and task 3 is untouched."""
+    edits = {code: solved(task) for task, (code, _) in TASKS.items() if task != "key"}
+    edits[TASKS["read"][0]] = solved("read").replace(".value", ".value()")
+    cells = [edits.get(text, text) for _, text in CELLS if text in edits or "\ndef " in f"\n{text}"]
+    cells = [text for text in cells if "async def" not in text] + [TASKS["key"][0]]
+    course = {
+        "course\\workshop.ipynb": notebook(*cells),
+        "course\\workshop.ko.ipynb": (ROOT / "notebooks/workshop.ko.ipynb").read_bytes(),
+        "course\\Untitled.ipynb": notebook("1 + 1"),
+        "course\\.ipynb_checkpoints\\workshop-checkpoint.ipynb": notebook(*cells),
+    }
+    exercises = [*(f"workshop.{task}" for task in TASKS), "Log.append"]
+    *scores, note = graded({"Ada_7_file/work.zip": zipped(course)}, exercises)["Ada_7_file"]
+    assert "".join(scores) == "1001110"
+    assert note == (
+        "workshop.read: its cell raised TypeError: `value` is not a method. Write `record.value`, "
+        "without parentheses. workshop.key: not begun. "
+        "Log.append: the notebook has no check for it."
+    )
+
+
 @pytest.mark.release
 @pytest.mark.real_time
-def test_a_cell_that_hangs_or_kills_the_kernel_costs_only_its_exercise(python, lesson):
-    write("../grade.py", FILES["grade.py"].replace("SECONDS = 60", "SECONDS = 20"))
-    hangs = "import time\nnext_offset = 3\nwhile True:\n    try: time.sleep(1)\n    except: pass"
+def test_a_cell_that_hangs_or_kills_the_kernel_costs_only_its_exercise():
+    imports = "from minikafka.lab import check"
+    hangs = f"import time\nwhile True:\n    try: time.sleep(1)\n    except: pass\n{RIGHT_OFFSET}"
     kills = "import os\ndef send(*_): os._exit(1)"
-    submissions = {"a.ipynb": notebook(hangs, RIGHT_SEND), "b.ipynb": notebook(kills, RIGHT_OFFSET)}
-    undefined = "keys.offset: name 'next_offset' is not defined"
-    assert graded(python, lesson, submissions) == {
-        "a.ipynb": ["0", "1", f"Code cell 1 did not finish. {undefined}"],
-        "b.ipynb": ["1", "0", "keys.send: the check did not finish."],
+    files = {
+        "a.ipynb": notebook(imports, hangs, RIGHT_SEND),
+        "b.ipynb": notebook(imports, kills, RIGHT_OFFSET),
+    }
+    assert graded(
+        files, {"keys.offset": "next_offset", "keys.send": "send"}, cell_timeout_s=20
+    ) == {
+        "a.ipynb": ["0", "1", "Code cell 2 did not finish. keys.offset: its cell did not finish."],
+        "b.ipynb": ["1", "0", "keys.send: its cell did not finish."],
     }
 
 
-@pytest.mark.real_time
-def test_a_teachers_mistake_stops_the_grading(python, lesson):
+def test_a_teachers_mistake_stops_the_grading():
     write("chapter_keys.py", "def exercise_offset(")
-    done = python("grade.py", cwd=lesson.parent)
-    assert done.returncode and "chapter_keys.py, and not in your answer" in done.stderr
-    assert not (lesson.parent / "grades.csv").exists()
+    with pytest.raises(SyntaxError, match=r"chapter_keys\.py, and not in your answer"):
+        graded({"a.ipynb": notebook(RIGHT_OFFSET)})
+    assert not Path("../grades.csv").exists()

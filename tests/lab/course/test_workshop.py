@@ -3,6 +3,7 @@
 tests/browser/test_workshop.py plays the speaker's notes.
 """
 
+import linecache
 import re
 import subprocess
 import sys
@@ -11,6 +12,7 @@ import pytest
 
 import minikafka as mk
 from minikafka.lab import real_brokers
+from minikafka.lab.course.helpers.mistakes import explain
 
 from .workshop import (
     AUDIT,
@@ -158,7 +160,8 @@ MISTAKES = [
     ("send", {THREE: f'b"tea", {THREE}'}, "sent “tea” 2 times"),
     ("send", {'b"pie"': 'b"Soup"'}, "sent “soup” 2 times"),
     ("send", {THREE: '*["김밥".encode()] * 3'}, "sent “김밥” 3 times"),
-    ("send", {THREE: 'b"cake, soup, pie"'}, "has 2 orders. The goal is 4"),
+    ("send", {THREE: 'b"cake, soup, pie"'}, "has 2 orders. The goal is 4. Each `send` takes one"),
+    ("send", {THREE: 'b"cake"', '"orders", order': '"orders", order, b"pie"'}, "takes one order"),
     ("send", {THREE: f'{THREE}, b"bun"'}, "has 5 orders. The goal is 4"),
     ("send", {"shop.flush()": ""}, "has not reached the log"),
     ("read", {f", {THREE}": ""}, "sent 1 of its 4 orders"),
@@ -180,7 +183,8 @@ MISTAKES = [
     ("group", {', (b"ann", b"soup")': ""}, "sent 2 of its 3 orders"),
     ("group", {'b.subscribe("orders")': 'b.assign([("orders", 1)])'}, "is no member"),
     ("group", {'b = sim.consumer(client_id="B", **reading)': "b = a"}, "two members"),
-    ("group", {"[a, b]": "[a]", "work(members)": "work([a]) + work([a])"}, "does all the work"),
+    ("group", {"[a, b]": "[a]", "work(members)": "work([a]) + work([a])"}, "B never polls"),
+    ("group", {"work(members)": "work([a]) + work([a])"}, "does all the work"),
     ("group", AUDIT, "B is not in the group"),
     ("kill", {CAKE: f"{CAKE}\n{CAKE}"}, "sent “cake” 2 times"),
     ("kill", {CAKE: f"{CAKE}\n{TEA}"}, "sent “tea” 2 times"),
@@ -210,7 +214,7 @@ MISTAKES = [
     ("key", {"key=customer": 'key=b"customer"'}, "All orders have the same key"),
     ("key", {"key=customer": "key=customer + order"}, "they need the same key"),
     ("key", {"key=customer": "key=customer, partition=len(order) % 2"}, "in two partitions"),
-    ("group", {"[a, b]": "[a]"}, "two members that both poll"),
+    ("group", {"[a, b]": "[a]"}, "B never polls. Add it to `members`"),
     ("group", {"partitions=2": "partitions=3"}, "keep `partitions=2`"),
     ("group", {'"B", **reading': '"B", group_id="billing"'}, "needs `**reading`"),
     ("kill", {"leader.kill()": "", "bill(sim)": "leader.kill()"}, "No order was sent after"),
@@ -264,6 +268,39 @@ def test_a_check_names_the_mistake(task, edits, said, language):
     verdict = attempt(task, edits, language)
     assert not verdict.is_accepted
     assert said in verdict.why
+
+
+@pytest.mark.slow
+def test_a_member_from_an_earlier_attempt_is_named():
+    world = {}
+    assert verdict_of(solved("group"), world)
+    stale = edited(TASKS["group"][0], {"members = [a]": "members = [a, b]"})
+    assert "`members` has a consumer from an earlier attempt" in verdict_of(stale, world).why
+    assert "two members that both poll" in verdict_of(TASKS["group"][0], world).why
+
+
+@pytest.mark.parametrize(
+    ("task", "edits", "said"),
+    [
+        ("send", {'b"tea"': f'b"tea", {THREE}'}, "Each `send` takes one order"),
+        ("send", {'b"tea"': f"[{THREE}]"}, "Each `send` takes one order"),
+        ("send", {"for order in [": "for order in [[", '"pie"]': '"pie"]]'}, "Each `send` takes"),
+        ("send", {'b"tea"': '"tea"'}, "value must be bytes, not str: encode it"),
+        ("send", {'b"tea"': "[1, 2]"}, "value must be bytes, not list"),
+        ("read", {".value": ".value()"}, "Write `record.value`, without parentheses"),
+        ("key", {"record.value": "record.value()"}, "`value` is not a method"),
+        ("key", {"key=customer": 'key="customer"'}, "For the variable, remove the quotes"),
+        ("key", {"key=customer": 'key="ann"'}, "key must be bytes, not str: encode it"),
+    ],
+)
+@pytest.mark.slow
+def test_an_error_before_the_check_names_its_cause(task, edits, said, monkeypatch):
+    code, world = edited(solved(task), edits), {"mk": mk}
+    monkeypatch.setitem(linecache.cache, "<cell>", (0, None, code.splitlines(True), "<cell>"))
+    with pytest.raises(TypeError) as raised:
+        exec(compile(code, "<cell>", "exec"), world)
+    explain(raised.value, world)
+    assert said in str(raised.value)
 
 
 @pytest.mark.slow

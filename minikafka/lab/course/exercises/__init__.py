@@ -21,6 +21,7 @@ from __future__ import annotations
 
 import ast
 import sys
+from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 from inspect import signature
@@ -31,15 +32,18 @@ from typing import Any
 import minikafka
 from minikafka.lab.course import progress
 from minikafka.lab.course.build_kafka import IDS, TASKS
-from minikafka.lab.course.chapter_files import file_of, load
+from minikafka.lab.course.chapter_files import COURSE, file_of, load
 from minikafka.lab.course.exercises.loop_limit import EndlessLoop, limited
 from minikafka.lab.course.exercises.rule_check import RuleJudge
-from minikafka.lab.course.exercises.untouched import fingerprint_of
+from minikafka.lab.course.exercises.untouched import fingerprint_of, is_original, is_start
 from minikafka.lab.course.exercises.verdict import MAX_EVENTS, Judge, Verdict, not_yet, verdict_of
 from minikafka.simulator.event_limit import OverBudget, budget
 from minikafka.support.extras import MissingExtra
 from minikafka.support.numeric import plain_argument
 from minikafka.support.text import read_text
+
+observers: list[Callable[[str, Verdict], None]] = []
+"""Each gets the id and the verdict of every check. Grading adds one in a student's kernel."""
 
 
 def check(exercise: str, answer: Any = ..., *, rule: Any = ...) -> Verdict:
@@ -63,8 +67,14 @@ def check(exercise: str, answer: Any = ..., *, rule: Any = ...) -> Verdict:
     """
     progress.done()  # an unreadable file must raise here, where it is not blamed on the answer
     caller = sys._getframe(1)
-    verdict = _judge(IDS.get(exercise, str(exercise)), answer, rule, caller.f_globals)
-    return replace(verdict, fingerprint=fingerprint_of(caller, verdict.why))
+    exercise = IDS.get(exercise, str(exercise))
+    verdict = _judge(exercise, answer, rule, caller.f_globals)
+    fingerprint = fingerprint_of(caller, verdict.why)
+    is_untouched = not verdict and (verdict.is_untouched or is_original(fingerprint))
+    verdict = replace(verdict, fingerprint=fingerprint, is_untouched=is_untouched)
+    for observer in observers:
+        observer(exercise, verdict)
+    return verdict
 
 
 def exercises_in(path: Path) -> dict[str, Judge]:
@@ -105,14 +115,27 @@ def _find(exercise: str) -> tuple[Judge, Path]:
     return judge, path
 
 
+def _failures() -> tuple[type[BaseException], ...]:
+    """The errors of failed assertions. That of `pytest.raises` is not even an Exception."""
+    pytest = sys.modules.get("pytest")
+    return (AssertionError, pytest.fail.Exception) if pytest else (AssertionError,)
+
+
 def _judge(exercise: str, answer: Any, rule: Any, notebook: dict[str, Any]) -> Verdict:
     judge, path = _find(exercise)
-    takes_rule = isinstance(judge, RuleJudge)
     if rule is not ...:
-        if not takes_rule:
+        if not isinstance(judge, RuleJudge):
             return not_yet(f"exercise {exercise} takes no rule. Leave out rule=.")
         answer = rule
-    guards_its_loops = takes_rule or exercise in TASKS
+    # An exercise may change the answer, so this comes first.
+    is_at_start = path.parent != COURSE and is_start(answer, path, exercise.partition(".")[2])
+    return replace(_verdict(exercise, judge, path, answer, notebook), is_untouched=is_at_start)
+
+
+def _verdict(
+    exercise: str, judge: Judge, path: Path, answer: Any, notebook: dict[str, Any]
+) -> Verdict:
+    guards_its_loops = isinstance(judge, RuleJudge) or exercise in TASKS
     try:
         with budget(MAX_EVENTS), limited(None if guards_its_loops else answer):
             result = judge(plain_argument(answer))
@@ -125,7 +148,9 @@ def _judge(exercise: str, answer: Any, rule: Any, notebook: dict[str, Any]) -> V
         )
     except MissingExtra:  # not the learner's mistake
         raise
-    except (Exception, SystemExit) as error:  # a learner's code may raise anything
+    except BaseException as error:  # a learner's code may raise anything
+        if not isinstance(error, (Exception, SystemExit, *_failures())):
+            raise
         return _rejection(error, path, getattr(answer, "__globals__", notebook))
     match result:
         case None | str() | (str(), _) | Verdict():
@@ -159,9 +184,9 @@ def _rejection(error: BaseException, path: Path, learners: dict[str, Any]) -> Ve
     if is_unknown and last.co_filename == str(path):
         error.add_note(_blame(path))
         raise error
-    if isinstance(error, AssertionError):
+    if isinstance(error, _failures()):
         if error.args:
-            return verdict_of(error)
+            return verdict_of(AssertionError(*error.args))
         for node in ast.walk(ast.parse(read_text(path))):
             if isinstance(node, ast.Assert) and node.lineno <= line <= (node.end_lineno or 0):
                 return not_yet(f"the check expects `{ast.unparse(node.test)}`.")

@@ -4,22 +4,27 @@ Each check gets the participant's simulator after their program has run, reads w
 the orders, and draws that run. A task starts from a run that goes wrong, so that is drawn too.
 
 A task that prints `billed` passes `(sim, billed)`, because the simulator knows what `poll` has
-returned, but not what the program has kept.
+returned, but not what the program has kept. Task 4 adds `members`, because a consumer that is
+missing from that list, or is left from an earlier attempt, leaves no trace in the run.
 
 A slide has room for two lines of a verdict.
 """
 
 from __future__ import annotations
 
+import re
 import reprlib
+from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
 from itertools import pairwise
 from typing import Any
 
+from minikafka.engine.consumer.consumer import Consumer
 from minikafka.engine.consumer.records import ConsumerRecord
 from minikafka.lab.course.exercises.rule_check import draw, seconds
 from minikafka.lab.course.exercises.verdict import Judge, Verdict, verdict_of
+from minikafka.lab.course.helpers.mistakes import ONE_ORDER
 from minikafka.node import MS
 from minikafka.rules.batching import partition_of_key
 from minikafka.simulator.simulator import Simulator
@@ -52,8 +57,11 @@ def _send(sim: Simulator) -> str:
             f"{_name(waiting[0])} has not reached the log. `send` only puts an order into the "
             "producer's buffer, and `flush` waits until the broker has answered."
         )
+    # A second order in `send` becomes the key.
+    is_joined = any(it["key"] or re.search(rb"[,\s]", it["value"]) for it in orders)
+    hint = f" {ONE_ORDER}" if is_joined and len(orders) < 4 else ""
     assert len(orders) == 4, (
-        f"The topic `orders` has {counted(len(orders), 'order')}. The goal is 4."
+        f"The topic `orders` has {counted(len(orders), 'order')}. The goal is 4.{hint}"
     )
     return f"The log has {len(orders)} orders, and each has its own offset."
 
@@ -114,7 +122,22 @@ def _key(sim: Simulator) -> str:
     return "Each customer's orders are in one partition, so they keep their sequence."
 
 
-def _group(sim: Simulator) -> str:
+def _require_members(sim: Simulator, members: object) -> None:
+    """`members` must have this run's consumers, and no others."""
+    hosts: Mapping[str, object] = sim._clients._consumers
+    given = members if isinstance(members, list | tuple) else []
+    listed: list[object] = [each.host for each in given if isinstance(each, Consumer)]
+    assert all(host in hosts.values() for host in listed), (
+        "`members` has a consumer from an earlier attempt. Create each member in this cell."
+    )
+    has_read = {read["consumer"] for read in sim.reads()}
+    for name, host in hosts.items():
+        assert host in listed or name in has_read, f"{name} never polls. Add it to `members`."
+
+
+def _group(sim: Simulator, listed: object = None) -> str:
+    if listed is not None and len({read["consumer"] for read in sim.reads()}) < 2:
+        _require_members(sim, listed)
     reads = [read for read in sim.reads() if read["group"] == "billing"]
     members = sorted({read["consumer"] for read in reads})
     others = [read["consumer"] for read in sim.reads() if read["group"] != "billing"]
@@ -299,6 +322,8 @@ def _check(judge: Judge, view: str, count: int, answer: Any, advice: str = "") -
             billed = None
         case (Simulator() as sim, billed) if advice:
             pass
+        case (Simulator() as sim, billed, members) if judge is _group:
+            judge = partial(_group, listed=members)
         case _:
             wanted = "`(sim, billed)`" if advice else "the simulator, `sim`,"
             raise AssertionError(f"Pass {wanted} to the check.")

@@ -8,7 +8,6 @@ from dataclasses import dataclass, field, replace
 from textwrap import fill
 from typing import Any
 
-from minikafka.lab.course.exercises.untouched import is_untouched
 from minikafka.viz.render import banners
 
 MINUTE_MS = 60_000
@@ -32,6 +31,8 @@ class Verdict:
     why: str
     draw: Callable[[], object] | None = field(default=None, compare=False)
     fingerprint: str = field(default="", compare=False)
+    is_untouched: bool = field(default=False, compare=False)
+    """Whether the reader has yet to begin the exercise (untouched.py)."""
     failed_story: object = field(default=None, compare=False)
     stages_held: int = field(default=0, compare=False)  # before the stage of that story
     shows_untouched: bool = field(default=False, compare=False)
@@ -45,7 +46,7 @@ class Verdict:
     def _parts(self) -> tuple[tuple[str, str], str, str]:
         if self.is_accepted:
             return banners.PASSED, "accepted:", self.why
-        if is_untouched(self.fingerprint):
+        if self.is_untouched:
             return banners.OPEN, "Your turn.", self.why if self.shows_untouched else YOUR_TURN
         if count := self.stages_held:
             held = "Stage 1 holds" if count == 1 else f"{count} stages hold"
@@ -67,7 +68,7 @@ class Verdict:
     def outputs(self) -> list[object]:
         """What a notebook shows: the text, and the widget if there is one."""
         shown: list[object] = [replace(self, draw=None)]
-        if self.draw and (self.shows_untouched or not is_untouched(self.fingerprint)):
+        if self.draw and (self.shows_untouched or not self.is_untouched):
             with suppress(ValueError):  # a widget refuses a run in which there is nothing to show
                 shown.append(self.draw())
         return shown

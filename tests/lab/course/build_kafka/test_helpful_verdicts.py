@@ -1,13 +1,11 @@
 """A verdict tells what has really happened, and gives nothing away before the first attempt."""
 
-import json
 from dataclasses import replace
 
 import pytest
 
 from minikafka.lab.course.build_kafka.judging import judge
 from minikafka.lab.course.build_kafka.kafka import Kafka, our_code, texts_with
-from minikafka.lab.course.exercises import untouched
 from minikafka.lab.course.exercises.verdict import not_yet
 from minikafka.viz.render import banners
 
@@ -53,8 +51,7 @@ def test_code_is_shown_as_code_and_stays_text():
 
 
 def test_an_untouched_exercise_shows_neither_hint_nor_picture():
-    known = json.loads(untouched.FILE.read_bytes())["01_the_log"].split()[0]
-    verdict = replace(not_yet("the answer is 4", draw=object), fingerprint=known)
+    verdict = replace(not_yet("the answer is 4", draw=object), is_untouched=True)
     (shown,) = verdict.outputs()
     assert repr(shown).startswith("Your turn.")
     assert "the answer" not in repr(shown) + shown._repr_html_()
