@@ -32,6 +32,7 @@ from hypothesis import HealthCheck, settings
 
 from bench.chromium import chromium, executable
 from bench.servers import ApacheKafka, Server, Unavailable, keep_classes
+from minikafka import Simulator
 
 # Every run tries the same examples. How long one takes depends on what else the machine does.
 settings.register_profile(
@@ -199,6 +200,18 @@ def pytest_terminal_summary(terminalreporter):
     )
     for reason, count in reasons.most_common():
         terminalreporter.write_line(f"{count} skipped: {reason.removeprefix('Skipped: ')}")
+
+
+@pytest.fixture
+def expected_failures(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Each simulator expects any exception, for a test that reads `process.error` itself."""
+    start = Simulator.__init__
+
+    def start_expecting(sim: Simulator, *arguments: object, **named: object) -> None:
+        start(sim, *arguments, **named)
+        sim.expect(BaseException)
+
+    monkeypatch.setattr(Simulator, "__init__", start_expecting)
 
 
 @pytest.fixture

@@ -5,16 +5,18 @@
 
 Kafka lets clients share a `client.id`. But a view must show each member of a group, so a second
 open consumer gets a number. So does a client whose id a real client (listening/) already has.
+A fault that names the id reaches all of them, even those that start while it lasts.
 """
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from minikafka.engine.consumer.config import ConsumerConfig
 from minikafka.node import Node
+from minikafka.simulator import cuts
 from minikafka.simulator.machine import ProcessHost, SimulatedHost
 
 if TYPE_CHECKING:
@@ -28,6 +30,7 @@ class ClientNames:
         self._sim = sim
         self._counts: Counter[str] = Counter()  # the default names so far, by their kind
         self._consumers: dict[str, SimulatedHost] = {}  # the latest one with each name
+        self._places: dict[str, dict[str, None]] = defaultdict(dict)  # in the network, by client id
         self.outside: dict[str, Any] = {}  # the real clients, by name
         self.awaited: dict[str, None] = {}  # targets of faults that may yet connect as real clients
         self.on_start: Callable[[SimulatedHost], None] | None = None  # a sweep watches each client
@@ -49,7 +52,8 @@ class ClientNames:
         host = start()
         if is_consumer:
             self._consumers[node.name] = host
-            self._sim.network._note_newcomer(node.name)
+        if not host.address:
+            self._add_place(host, getattr(getattr(node, "config", None), "client_id", "") or name)
         if self.on_start:
             self.on_start(host)
         return host
@@ -60,14 +64,15 @@ class ClientNames:
         """The same for a client that shares the faults of its process."""
         return self.start(node, lambda: ProcessHost(self._sim, node, process, on_turn))
 
-    def namesakes(self, name: str) -> list[str]:
-        """The live clients that have got a number, because this name was taken."""
-        if name in self._sim.processes:  # the user has chosen that name for one process
-            return []
-        real = self.outside if self._sim._recording.is_listening else {}
-        return [
-            other
-            for other in [*self._consumers, *real]
-            if other.rpartition("#")[0] == name
-            and (real[other].program.is_running if other in real else self._consumers[other].alive)
-        ]
+    def _add_place(self, host: SimulatedHost, client_id: str) -> None:
+        first, _, number = client_id.rpartition("#")  # a real client has its number already
+        client_id = first if first and number.isdecimal() else client_id
+        places = self._places[client_id]
+        if host._place not in places and client_id in self._sim.network._named:
+            cuts.copy_faults(self._sim, next(iter(places), client_id), host._place)
+        places[host._place] = None
+
+    def places_of(self, name: str) -> list[str]:
+        """The places in the network that a name means. A client id means all its clients."""
+        is_id = name in self._places and name not in self._sim.processes
+        return [*self._places[name]] if is_id else [self._sim.network._place(name)]

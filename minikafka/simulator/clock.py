@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import gc
 from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
 from heapq import heappop, heappush
 from typing import Any
 
@@ -22,6 +23,7 @@ from minikafka.simulator.arrivals import Arrivals
 from minikafka.simulator.event_limit import counted, events_left
 from minikafka.simulator.interrupts import Interrupt
 from minikafka.simulator.programs.loop_guard import Deadlock
+from minikafka.simulator.programs.real_sleep import SleepWatch, current_watch
 from minikafka.trace import NO_CAUSE, Trace, warn_caller
 
 SCHEDULED_CALL = object()
@@ -33,6 +35,8 @@ LONG_WAIT = "this call has waited for a virtual hour, and may never end; give it
 
 class Clock:
     """The simulator's time and its future events. It knows nothing about Kafka or networks."""
+
+    _listener: Any = None  # from `listen` until it has closed, and its error has been raised
 
     def __init__(self, trace: Trace | None) -> None:
         self.now = 0
@@ -63,6 +67,16 @@ class Clock:
             for at, _, _, message, _ in self._heap
         )
 
+    def _watching_sleep(
+        self, function: object = None, refusal: str = ""
+    ) -> AbstractContextManager[None]:
+        """A block for the user's code. While the simulator listens, its time is real anyway."""
+        watch = current_watch.get()
+        is_watched = watch is not None and watch.sim() is self and watch.refusal == refusal
+        return (
+            nullcontext() if is_watched or self._listener else SleepWatch(self, function, refusal)
+        )
+
     def _run_to(self, deadline: int, done: Callable[[], bool] | None) -> bool:
         """Run the events until `done()` is true. Returns False if the deadline comes first."""
         if events_left.get() is not None:
@@ -73,6 +87,7 @@ class Clock:
         was_advancing, self._is_advancing = self._is_advancing, True
         limit = self.now + LONG_WAIT_US if deadline == NEVER else deadline
         interrupt = Interrupt(self)
+        sleep_watch = None  # from the first scheduled call on
         collecting = gc.isenabled()
         gc.disable()  # the trace slows down every collection, and nothing here is garbage
         try:
@@ -98,11 +113,16 @@ class Clock:
                 elif message is SCHEDULED_CALL:
                     self._fired += 1
                     self._called_at = self.now
+                    if sleep_watch is None:
+                        sleep_watch = self._watching_sleep(action)
+                        sleep_watch.__enter__()
                     action()
                 else:
                     action(message, cause)
             return True
         finally:
+            if sleep_watch is not None:
+                sleep_watch.__exit__(None, None, None)
             if arriving:
                 arriving.enter()
             self._is_advancing = was_advancing

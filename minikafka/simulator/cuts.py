@@ -19,36 +19,47 @@ type Simulator = Any  # its file imports this one
 
 
 def cut(sim: Simulator, source: Target, target: Target, *, both_ways: bool) -> None:
-    names = targets.name_of(sim, source), targets.name_of(sim, target)
-    targets.check(sim, *names)
-    block(sim, *names, both_ways=both_ways)
-    sim.network._warn_of_spared(source, target, lambda ends: ends in sim.network._held)
+    for ends in targets.ends_of(sim, source, target):
+        block(sim, *ends, both_ways=both_ways)
 
 
 def isolate(sim: Simulator, target: Target) -> None:
-    name = targets.name_of(sim, target)
-    targets.check(sim, name)
     servers = {host.name: host for host in sim._hosts.values()}
-    if name in servers:
-        others = [host.name for host in sim._servers.of(servers[name].cluster) if host.name != name]
-    else:
-        others = [host.name for host in servers.values() if host.address]
-    if not others:
-        raise ValueError(
-            f"cannot isolate {name}, because there is no other server. To keep "
-            "clients from a broker, use sim.cut(client, broker) or broker.pause()"
-        )
-    for other in others:
-        block(sim, name, other, both_ways=True)
-    note_isolated(sim, name)
-    for other in others:  # afterwards, because a warning can raise an exception
-        sim.network._warn_of_spared(target, other, lambda ends: ends in sim.network._held)
+    for (name,) in targets.ends_of(sim, target):
+        if name in servers:
+            others = [it.name for it in sim._servers.of(servers[name].cluster) if it.name != name]
+        else:
+            others = [host.name for host in servers.values() if host.address]
+        if not others:
+            raise ValueError(
+                f"cannot isolate {name}, because there is no other server. To keep "
+                "clients from a broker, use sim.cut(client, broker) or broker.pause()"
+            )
+        for other in others:
+            block(sim, name, other, both_ways=True)
+        note_isolated(sim, name)
 
 
 def heal(sim: Simulator, ends: Sequence[Target]) -> None:
-    names = [targets.name_of(sim, each) for each in ends]
-    targets.check(sim, *names)
-    _unblock(sim, tuple(map(sim.network._place, names)))
+    for names in targets.ends_of(sim, *ends):
+        _unblock(sim, names)
+
+
+def copy_faults(sim: Simulator, original: str, newcomer: str) -> None:
+    """Give a new client the cuts and the links of an earlier one."""
+    network = sim.network
+
+    def moved(ends: tuple[str, str]) -> tuple[str, ...]:
+        return tuple(newcomer if end == original else end for end in ends)
+
+    if newcomer == original:
+        return
+    for ends in [each for each in network._held if original in each]:
+        block(sim, *moved(ends), both_ways=False)
+    for ends in [each for each in network._links if original in each]:
+        network._set_link(moved(ends), network._links[ends])
+    if original in network._isolated:
+        note_isolated(sim, newcomer)
 
 
 @recorded

@@ -21,8 +21,8 @@ from minikafka.simulator.hardware import MAX_SLOWDOWN, slowed
 from minikafka.simulator.leaders import NO_METADATA, newest_metadata
 from minikafka.simulator.listening.lock import Hold, exclusive, exclusively, is_beside
 from minikafka.simulator.network import message_bytes
-from minikafka.simulator.programs.deaths import is_failed_check
 from minikafka.simulator.programs.loop_guard import LoopGuard, is_own, longest_timeout_ms
+from minikafka.simulator.programs.real_sleep import IN_CALLBACK
 from minikafka.simulator.replay.recording import recorded
 from minikafka.support.numeric import plain
 from minikafka.trace import NO_CAUSE, warn_caller
@@ -93,6 +93,8 @@ class SimulatedHost:
         self._sim = sim
         self._recording = sim._recording
         self._make = make
+        self._report: Callable[[BaseException], None] = sim._failures.add_from_callback
+        """Takes the exception of a callback."""
         self.hardware = self._own_hardware = sim.hardware
         self._slowdowns = {"processor": 1.0, "disk": 1.0}
         self._busy_until = 0  # outgoing messages leave at this time
@@ -297,15 +299,6 @@ class SimulatedHost:
             sim.trace.cause = NO_CAUSE  # but a callback keeps the event that triggered it
         return int(sim.now)
 
-    def _report(self, error: BaseException) -> None:
-        """A check that fails in a callback fails the test, as soon as this turn is complete."""
-
-        def fail() -> None:
-            raise error
-
-        if is_failed_check(error):
-            self._sim._push(self._sim.now, fail, None, NO_CAUSE)
-
     def _release(self) -> None:
         if self._holds:
             self._holds.pop().release()
@@ -322,7 +315,7 @@ class SimulatedHost:
         finally:
             sim._blocked, sim._called_at = outer, called_at
         if outer is not None:
-            sim._nested_us += sim.now - began
+            sim._nested.append((self.name, began, sim.now))
         if outer is not None and sim.now - called_at > STARVED_US and sim._warns_of_nesting:
             sim._warns_of_nesting = False
             warn_caller(
@@ -455,8 +448,9 @@ class SimulatedHost:
         """
         self._calling = True
         try:
-            while self.node.calls:
-                self.node.calls.pop(0)()
+            with self._sim._watching_sleep(refusal=IN_CALLBACK):
+                while self.node.calls:
+                    self.node.calls.pop(0)()
         finally:
             self._calling = False
 
@@ -544,7 +538,8 @@ class SimulatedBroker(SimulatedHost):
         Raises ValueError unless most controllers still have the metadata afterwards, because a
         quorum of empty controllers would start a new history that no other node can follow.
         """
-        self._require_metadata_elsewhere()
+        if problem := self._why_its_disk_is_needed():
+            raise ValueError(f"cannot replace the disk of {self.name}: {problem}")
         was_running = self.alive
         self._has_power = False
         self._die("crashed", {"torn": False, "disk_replaced": True})
@@ -553,19 +548,20 @@ class SimulatedBroker(SimulatedHost):
         if was_running:
             self._boot()
 
-    def _require_metadata_elsewhere(self) -> None:
+    def _why_its_disk_is_needed(self) -> str:
         hosts = self._sim.cluster_hosts(self.cluster)
         if not self._is_engine or len(hosts) == 1:
-            return
+            return ""
         voter_ids = self.node.quorum.voters.by_id
         others = [each for each in hosts if each is not self and each.node_id in voter_ids]
         intact = [each for each in others if each.files.list() and each.node.quorum.log.end_offset]
         if self.node_id in voter_ids and 2 * len(intact) <= len(voter_ids):
-            raise ValueError(
-                f"cannot replace the disk of {self.name}: it is a controller, and only "
-                f"{len(intact)} of {len(voter_ids)} would still have the cluster's metadata. Use "
-                "at least three controllers, and let each catch up before you replace the next disk"
+            return (
+                f"it is a controller, and only {len(intact)} of {len(voter_ids)} would still have "
+                "the cluster's metadata. Use at least three controllers, and let each catch up "
+                "before you replace the next disk"
             )
+        return ""
 
     if not TYPE_CHECKING:  # type checkers must still report a name that does not exist
 

@@ -20,13 +20,11 @@ from collections.abc import Callable
 from random import Random
 from typing import Any
 
-from minikafka.engine.client.facade import warn
 from minikafka.node import Channel, Closed, Message, Node, Request, Response, Unmuted
 from minikafka.simulator.hardware import Link, links_of
 from minikafka.simulator.listening.lock import exclusive
 from minikafka.simulator.replay.recording import Recording, recorded
 from minikafka.simulator.targets import Target
-from minikafka.trace import warn_caller
 from minikafka.wire.connection import (
     SIZE_BYTES,
     ClientConnection,
@@ -100,11 +98,9 @@ class Network:
         self._held: dict[tuple[str, str], list[Parcel]] = {}
         """The messages held on each cut direction, by (source, target)."""
         self._isolated: set[str] = set()  # ever, so that a new broker is cut off too (growth.py)
-        self._namesakes: Callable[[str], list[str]] = lambda name: []  # set by the simulator
-        self._spared: set[str] = set()  # the clients that a warning has named
-        self._named: set[str] = set()  # the targets whose latest fault was given a name
+        self._named: set[str] = set()  # the client ids that their latest fault has named
         self._name_of: Callable[[Target], str] = str  # set by the simulator
-        self._check_targets: Callable[..., None] = lambda *names: None  # likewise
+        self._ends_of: Callable[..., list[tuple[str, ...]]] = lambda *names: [names]  # likewise
 
     @exclusive
     def set_link(self, source: Target, target: Target, link: Link) -> None:
@@ -118,59 +114,16 @@ class Network:
         source, target = (
             end.partition(":")[0] if isinstance(end, str) else end for end in (source, target)
         )
-        names = self._name_of(source), self._name_of(target)
         if not isinstance(link, Link):
             raise TypeError(f"link must be a Link, such as Link(latency_us=5_000), not {link!r}")
-        self._check_targets(*names)
-        ends = self._place(names[0]), self._place(names[1])
-        self._set_link(ends, link)
-        if link != self.default_link(*ends):
-            self._warn_of_spared(source, target, lambda ends: self._link(*ends) == link)
+        for one, other in self._ends_of(source, target):
+            self._set_link((one, other), link)
 
     @recorded
     def _set_link(self, ends: tuple[str, str], link: Link) -> None:
         self._links[ends] = link
         for direction in self._open.get(ends, ()):
             direction.link = link
-
-    def _warn_of_spared(
-        self, one: Target, two: Target, is_hit: Callable[[tuple[str, str]], bool]
-    ) -> None:
-        """Warn once if a fault names "billing", and a live "billing#2" does not have it too."""
-        source, target = self._name_of(one), self._name_of(two)
-        for given, name in (one, source), (two, target):
-            if not isinstance(given, str):  # the user has chosen exactly this client
-                self._named.discard(name)
-                continue
-            self._named.add(name)
-            links = {
-                other: (self._place(other), target)
-                if name == source
-                else (source, self._place(other))
-                for other in self._namesakes(name)
-                if other not in self._spared
-            }
-            if spared := [other for other, ends in links.items() if not is_hit(ends)]:
-                self._spared.update(spared)
-                warn_caller(
-                    f"this fault reaches {name}, but not {', '.join(spared)}, with the same "
-                    "client.id. If a cell has run twice, close the earlier client before you "
-                    "create the next. Otherwise, give each client its own id"
-                )
-
-    def _note_newcomer(self, name: str) -> None:
-        """Log if a new "billing#2" lacks the faults of "billing", and let the next fault warn.
-
-        This is no warning, because one that raises an exception would end a listener's thread.
-        """
-        self._spared.discard(name)
-        original = name.rpartition("#")[0]
-        if original not in self._named or name not in self._namesakes(original):
-            return
-        changed = (ends for ends, link in self._links.items() if link != self.default_link(*ends))
-        faulty = {end for ends in [*self._held, *changed] for end in ends}
-        if original in faulty and self._place(name) not in faulty:
-            warn(name, f"this new client has its own links, so the faults of {original} spare it")
 
     def _link(self, source: str, target: str) -> Link:
         return self._links.get((source, target)) or self.default_link(source, target)

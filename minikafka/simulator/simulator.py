@@ -68,12 +68,13 @@ from minikafka.simulator.clusters import (
 from minikafka.simulator.disk import MemoryFiles
 from minikafka.simulator.hardware import Hardware, Link
 from minikafka.simulator.interrupts import INTERRUPTED
-from minikafka.simulator.listening.lock import exclusive, is_beside
+from minikafka.simulator.listening.lock import exclusive, exclusively, is_beside
 from minikafka.simulator.machine import SimulatedBroker, SimulatedHost
 from minikafka.simulator.network import Network
+from minikafka.simulator.programs.failures import Failures
 from minikafka.simulator.programs.loop_guard import Deadlock as Deadlock
 from minikafka.simulator.programs.loop_guard import Idleness
-from minikafka.simulator.programs.process import Process
+from minikafka.simulator.programs.process import Aim, Process
 from minikafka.simulator.replay.recording import Recording, recorded
 from minikafka.simulator.servers import ServerMachines
 from minikafka.simulator.snapshot import Snapshot
@@ -143,7 +144,6 @@ class Simulator(Transport):
     trace: Trace | MaybeNone
     _is_virtual = True
     """A simulation has no effect on the outside world, even at exit."""
-    _listener: Any = None  # from `listen` until it has closed, and its error has been raised
     _must_repeat = False  # whether a story is being played
     _trusts_killed_logs = False  # as Kafka; a search for bugs also tests what real brokers do
 
@@ -172,15 +172,17 @@ class Simulator(Transport):
         self._starts = links._starts
         """How many nodes have started under each name. Each of them draws its own random ids."""
         self._calendar = Calendar()
-        links._namesakes = self._clients.namesakes
         links._name_of = partial(targets.name_of, self)
-        links._check_targets = partial(targets.check, self)
+        links._ends_of = partial(targets.ends_of, self)
 
         # The user's code.
         self.processes: dict[str, Process] = {}
         self._running: object = None  # set while the code of a process runs, which must not block
         self._blocked: str | None = None  # the client of the innermost blocking call
-        self._nested_us = 0  # how long blocking calls have kept others from returning
+        self._nested: list[tuple[str, int, int]] = []
+        """The blocking calls that have kept others from returning: their client, start and end."""
+        self._failures = Failures(self)
+        self._open_aims: dict[Aim | None, None] = {}
         self._all_arrivals: list[Arrivals] = []
 
         # What notices its mistakes (programs/loop_guard.py).
@@ -190,7 +192,7 @@ class Simulator(Transport):
         self._idleness = Idleness()
 
         # Playing the run again (replay/).
-        self._missed_acts: list[object] = []  # those whose target did not exist yet
+        self._missed_acts: dict[object, str] = {}  # with the reasons
         self._visitors: dict[str, Any] = {}  # the clients that acts have started, by name
         options: dict[str, Any] = {
             "bytes_on_wire": bytes_on_wire,
@@ -506,6 +508,29 @@ class Simulator(Transport):
         self.processes[name] = Process(self, program, name, cluster)
         return self.processes[name]
 
+    @exclusive
+    def expect(self, *kinds: type[BaseException]) -> list[BaseException]:
+        """Let programs and callbacks raise these kinds of exception without failing the run.
+
+            async def doomed(app):
+                raise ConnectionError("the database is down")
+
+            sim = mk.Simulator(seed=7)
+            sim.broker()
+            errors = sim.expect(ConnectionError)
+            sim.process(doomed)
+            sim.run(1_000)
+            len(errors)  # 1
+
+        Returns a list to which each such exception is appended, so that a test can check that it
+        has happened. The exception still ends its program. This also applies inside a story.
+        """
+        if not kinds or not all(
+            isinstance(it, type) and issubclass(it, BaseException) for it in kinds
+        ):
+            raise TypeError(f"expect takes exception classes, such as ValueError, not {kinds!r}")
+        return self._failures.expect(kinds)
+
     def listen(self, port: int = 0) -> Listener:
         """Let real Kafka clients, in any language, connect to the simulated brokers.
 
@@ -615,9 +640,9 @@ class Simulator(Transport):
         ValueError. While the simulator listens, you can name a real client that has yet to connect,
         and closing the listener raises that error if it never did.
 
-        Clients share their network links if they run in the same simulated process or use the same
-        `client.id`. The exception is a second simulated consumer, or a second real process, with an
-        id such as "a": it is named "a#2" and has its own links.
+        A `client.id` means every client with that id, including those that start during the fault.
+        To choose one of them, pass the object, or its number, as in "a#1" or "a#2". Producers with
+        the same id always share their links, and so do all clients of one simulated process.
         """
         cuts.cut(self, source, target, both_ways=both_ways)
 
@@ -774,5 +799,9 @@ class Simulator(Transport):
         else:
             raise ValueError(f"time cannot run backwards: {timeout_ms} ms")
         if self._listener is not None:
-            return bool(self._listener._wait(done, timeout_us))
-        return self._run_to(NEVER if timeout_us == NEVER else self.now + timeout_us, done)
+            is_done = bool(self._listener._wait(done, timeout_us))
+        else:
+            is_done = self._run_to(NEVER if timeout_us == NEVER else self.now + timeout_us, done)
+        if self._failures.open:
+            exclusively(self._failures.raise_due, is_timeout=not is_done)
+        return is_done

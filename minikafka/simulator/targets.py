@@ -7,6 +7,7 @@ A recording (replay/recording.py) stores only these names, because a fork has it
 
 from __future__ import annotations
 
+from itertools import product
 from typing import Any, Protocol
 
 from minikafka.engine.client.facade import Facade
@@ -28,8 +29,8 @@ Target = str | Host | Client | Process
 
 def name_of(sim: Any, target: Target) -> str:
     """The name of a target in this simulator. Raises TypeError or ValueError if it has none."""
-    if isinstance(target, str):
-        return target
+    if isinstance(target, str):  # "a#1" is the first client with the id "a", whose name is "a"
+        return target if target in sim._starts else target.removesuffix("#1")
     if isinstance(target, Facade) and target._is_real:
         return _name_of_real(sim, target)
     owner: Any = getattr(target, "host", target)  # a machine or a process
@@ -43,11 +44,26 @@ def name_of(sim: Any, target: Target) -> str:
     return str(owner.name)
 
 
+def ends_of(sim: Any, *targets: Target) -> list[tuple[str, ...]]:
+    """Each combination of the places in the network that these targets mean."""
+    names = [name_of(sim, each) for each in targets]
+    check(sim, *names)
+    choices = []
+    for target, name in zip(targets, names, strict=True):
+        if target == name:
+            sim.network._named.add(name)
+            choices.append(sim._clients.places_of(name))
+        else:
+            sim.network._named.discard(name)
+            choices.append([sim.network._place(name)])
+    return [*product(*choices)]
+
+
 def check(sim: Any, *names: str) -> None:
     """Raise ValueError for a name that no node has, unless a real client may still take it."""
     servers = {host.name for host in sim._servers_by_address.values()}
     for name in names:
-        if name in sim._starts:
+        if name in sim._starts or name in sim._clients._places:
             continue
         problem = unknown("node", name, sim._starts)
         if not sim._recording.is_listening or not servers >= {*names} - {name}:

@@ -28,7 +28,7 @@ import json
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import astuple
-from functools import wraps
+from functools import partial, wraps
 from inspect import isfunction, signature
 from math import ceil
 from numbers import Real
@@ -290,9 +290,16 @@ def replay(
     if isinstance(story, Simulator):
         sim = Forks(story, story.seed, rules).play(parse_acts(take.acts), take.at_ms)
     else:
-        sim = play(find(take.story, story), take.seed, take.acts, take.at_ms, rules, take.network)
-    check_acts([act for act in take.acts if take.at_ms is None or act.at_ms < take.at_ms], [sim])
+        shown = partial(_showing_failures, find(take.story, story))
+        sim = play(shown, take.seed, take.acts, take.at_ms, rules, take.network)
+    past = [act for act in take.acts if take.at_ms is None or act.at_ms < take.at_ms]
+    check_acts(past, sim, sim.now)
     return sim
+
+
+def _showing_failures(story: Story, sim: Simulator) -> None:
+    sim._failures.is_judged = True
+    story(sim)
 
 
 def scene_of(sim: Simulator) -> Scene:

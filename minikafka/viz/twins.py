@@ -15,10 +15,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from functools import partial
+from math import inf
 from statistics import fmean
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from minikafka.ruleset import Rules, RuleSet
+from minikafka.simulator.account import account_of
+from minikafka.simulator.account.outages import Outages
 from minikafka.simulator.account.totals import ACKS_0_NOTE
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.replay.failover import open_failovers
@@ -27,8 +30,9 @@ from minikafka.simulator.replay.stories import check_acts, play
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.extras import needs
 from minikafka.support.numeric import plain_argument
+from minikafka.trace import trace_of
 from minikafka.viz.replay import scene_of
-from minikafka.viz.scene.scene import Price
+from minikafka.viz.scene.scene import Price, Scene
 
 if TYPE_CHECKING:
     from plotly.graph_objects import Figure
@@ -58,6 +62,9 @@ class Twin:
         acknowledged = sum(run.acknowledged for run in self.runs)
         leaderless_s = fmean(run.leaderless_s for run in self.runs)
         words = f"{leaderless_s:.2f} s without a leader on average"
+        if leaderless_s == inf:
+            count = sum(run.leaderless_s == inf for run in self.runs)
+            words = f"{count} of {len(self.runs)} runs end without a leader"
         if acknowledged:
             records = f"{sum(self.lost)} of {acknowledged} acknowledged"
             words = f"{losing} of {len(self.runs)} runs lose records ({records}); {words}"
@@ -125,14 +132,20 @@ def twins(
             play(partial(story, **each.settings), seed, faults, rules=each.rules, network=network)
             for each in sides
         ]
-        check_acts(faults, sims)
         for sim in sims:
+            check_acts(faults, sim)
             _check_end(sim)
         scenes = [scene_of(sim) for sim in sims]
-        prices.append([scene.price for scene in scenes])
+        prices.append([*map(_final_price, sims, scenes, strict=True)])
         notes.update(ACKS_0_NOTE for scene in scenes if scene.counted == "sent")
     of_a, of_b = zip(*prices, strict=True)
     return Twins(Twin(sides[0].name, of_a), Twin(sides[1].name, of_b), chosen, tuple(sorted(notes)))
+
+
+def _final_price(sim: Simulator, scene: Scene) -> Price:
+    """The length of an outage that is not over is unknown."""
+    is_open = Outages(account_of(trace_of(sim)).history).is_open
+    return scene.price._replace(leaderless_s=inf) if is_open else scene.price
 
 
 def _check_end(sim: Simulator) -> None:

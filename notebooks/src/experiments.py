@@ -305,14 +305,14 @@ def rebalance(sim, protocol, partition, slow_ms=10_000):
 
 
 settings = {"protocol": PROTOCOLS, "partition": ["stays", "moves"]}
-rows = sweep(rebalance, settings, seeds=5, network="one region")
+waits = sweep(rebalance, settings, seeds=5, network="one region")
 
 # %% [markdown]
-# `rows.figure("longest wait, s")` would draw a box for each combination. But some results vary so
+# `waits.figure("longest wait, s")` would draw a box for each combination. But some results vary so
 # little that their boxes would be thin lines, so a second cell draws bars.
 
 # %%
-chart = rows.figure("longest wait, s", against="protocol", title="How long does the reading stop?")
+chart = waits.figure("longest wait, s", against="protocol", title="How long does reading stop?")
 for curve in chart.data:
     fill = {"color": curve.marker.color, "opacity": 0.5}
     spread = {"color": curve.marker.color, **curve.error_y.to_plotly_json()}
@@ -379,7 +379,7 @@ def deploy(sim, down_s, membership, is_killed=False):
     sim.cluster(brokers=1, num_partitions=3)
     members, leaving = [sim.process(member, name) for name in "abc"], set()
     sim.run(10_000)  # the group starts
-    shop, began_us = sim.producer(), sim.now
+    shop = sim.producer()
     sim.arrivals(0.005, lambda: shop.send("orders", b"tea", key=b"%d" % sim.now))
     for each in members:
         sim.run(sim.random_for(each.name).uniform(5_000, 8_000))
@@ -389,9 +389,7 @@ def deploy(sim, down_s, membership, is_killed=False):
         sim.run(down_s * 1_000)
         leaving.clear()
         each.restart()
-    sim.run(25_000 if is_killed else 5_000)
-    states = [event.what["state"] for event in sim.trace.of("group_state") if event.time > began_us]
-    return {"rebalances": states.count("Stable")}
+    sim.run(60_000)  # longer than a session, so that the group recovers
 
 
 settings = {"down_s": [4, 15, 25], "membership": ["dynamic", "static"]}
@@ -460,19 +458,19 @@ def election(sim, longest_ms):
         sim.run(1_000)
 
 
-settings = {"longest_ms": [150, 155, 200, 300]}
-rows = sweep(election, settings, seeds=11, rules={"election_timeout_ms": as_in_the_paper})
+ranges = {"longest_ms": [150, 155, 200, 300]}
+elections = sweep(election, ranges, seeds=11, rules={"election_timeout_ms": as_in_the_paper})
 
 # %% [markdown]
-# `rows.figure("no_quorum_s")` would draw a box for each range. The next cell draws cumulative curves
-# instead, and marks the two numbers that the paper's text gives.
+# `elections.figure("no_quorum_s")` would draw a box for each range. The next cell draws cumulative
+# curves instead, and marks the two numbers that the paper's text gives.
 
 # %%
 from minikafka.viz import Chart
 
 chart = Chart(layout={"title": "How long does it take to replace a leader?", "height": 360})
-for longest_ms in settings["longest_ms"]:
-    times = sorted(100 * row["no_quorum_s"] for row in rows if row["longest_ms"] == longest_ms)
+for longest_ms in ranges["longest_ms"]:
+    times = sorted(100 * it["no_quorum_s"] for it in elections if it["longest_ms"] == longest_ms)
     x = [100, *(ms for ms in times if ms < 10_000), 9_999]  # the story gives up after that
     y = [sum(each <= ms for each in times) / len(times) for ms in x]
     chart.add_scatter(x=x, y=y, name=f"150 to {longest_ms} ms", mode="lines", line_shape="hv")

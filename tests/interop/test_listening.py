@@ -183,10 +183,8 @@ def test_two_copies_of_a_producer_keep_their_nodes(client: str, brokers: int) ->
         until_written("first", "second")
         restart_all(sim, 2_500)
         until_written("first", "second")
-        with pytest.warns(UserWarning, match=f"but not {NAMES[client]}#2") as warned:
-            for broker in sim.broker_hosts():
-                sim.cut(NAMES[client], broker.name)
-        assert len(warned) == 1
+        for broker in sim.broker_hosts():
+            sim.cut(f"{NAMES[client]}#1", broker.name)
         stage.run(500)
         end = end_of("first")
         stage.run(5_000)

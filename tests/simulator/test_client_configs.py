@@ -44,6 +44,7 @@ def test_an_error_is_about_what_the_user_wrote(sim, kind):
         create(bootstrap_servers="localhost:9092")
 
 
+@pytest.mark.usefixtures("expected_failures")
 def test_a_program_fails_on_a_real_address(sim):
     async def program(app):
         app.consumer(bootstrap_servers="localhost:9092")
@@ -152,33 +153,18 @@ def slow_down(sim, name, broker):
 
 @pytest.mark.filterwarnings("error")
 @pytest.mark.parametrize("fault", [mk.Simulator.cut, slow_down])
-def test_a_fault_that_spares_a_namesake_takes_effect_and_warns_once(fault):
+@pytest.mark.parametrize(
+    ("name", "counts"), [("a", [0, 0, 0]), ("a#1", [0, 1, 1]), ("a#2", [1, 0, 1])]
+)
+def test_a_client_id_means_all_its_clients_even_later_ones(fault, name, counts):
     sim = mk.Simulator()
     sim.broker()
     sim.producer().send("orders", b"tea").result()
-    consumers = [sim.consumer(client_id="a", auto_offset_reset="earliest") for _ in range(4)]
-    consumers.pop().close()
-    fault(sim, "a#3", "broker-1")
-    with pytest.raises(UserWarning, match="reaches a, but not a#2, with"):
-        fault(sim, "a", "broker-1")
+    consumers = [sim.consumer(client_id="a", auto_offset_reset="earliest") for _ in range(2)]
+    fault(sim, name, "broker-1")
+    consumers.append(sim.consumer(client_id="a", auto_offset_reset="earliest"))
     for consumer in consumers:
         consumer.assign([("orders", 0)])
-    assert [len(consumer.poll(1_000)) for consumer in consumers] == [0, 1, 0]
-    fault(sim, "a", "broker-1")
-
-
-@pytest.mark.parametrize("fault", [mk.Simulator.cut, slow_down])
-def test_a_later_namesake_that_a_fault_spares_is_logged(fault, caplog):
-    sim = mk.Simulator()
-    sim.broker()
-    sim.producer().send("orders", b"tea").result()
-    sim.consumer(client_id="a")
-    sim.consumer(client_id="a").close()
-    fault(sim, "a", "broker-1")
-    assert not caplog.messages
-    later = sim.consumer(client_id="a", auto_offset_reset="earliest")
-    later.assign([("orders", 0)])
-    assert len(later.poll(1_000)) == 1
-    assert caplog.messages == [
-        "a#2: this new client has its own links, so the faults of a spare it"
-    ]
+    assert [len(consumer.poll(1_000)) for consumer in consumers] == counts
+    sim.heal(name)
+    assert not sim.network._held

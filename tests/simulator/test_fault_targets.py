@@ -198,7 +198,7 @@ def test_objects_and_names_give_the_same_trace():
     assert trace(lambda it: it) == trace(lambda it: it.name)
 
 
-def test_an_object_means_exactly_that_consumer_and_causes_no_warning(caplog):
+def test_an_object_means_exactly_that_consumer_and_its_id_means_all(caplog):
     sim = mk.Simulator()
     broker = sim.broker()
     first, second = (sim.consumer(client_id="billing") for _ in range(2))
@@ -210,9 +210,13 @@ def test_an_object_means_exactly_that_consumer_and_causes_no_warning(caplog):
     sim.network.set_link(first, "broker-1", mk.Link(loss=1))
     sim.consumer(client_id="billing")
     assert {*sim.network._held} == links("billing", ["broker-1"]) and not caplog.records
-    with pytest.warns(UserWarning, match="billing#2, billing#3") as warned:
-        sim.isolate("billing")
-    assert len(warned) == 1
+    sim.isolate("billing")
+    assert {one for one, _ in sim.network._held} == {
+        "broker-1",
+        "billing",
+        "billing#2",
+        "billing#3",
+    }
 
 
 def test_a_tiny_client_can_be_isolated():

@@ -7,6 +7,7 @@ import pytest
 
 import minikafka as mk
 from minikafka import viz
+from minikafka.lab import verify
 from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.replay.stories import play
 
@@ -95,8 +96,8 @@ def test_the_only_replica_loses_its_records_with_its_disk(at_ms):
 
 
 def test_most_controllers_must_keep_their_metadata():
-    with pytest.raises(ValueError, match="controller-4: it is a controller, and only 0 of 1"):
-        play(shop, 1, ["5 s: replace the disk of controller-4"])
+    with pytest.raises(ValueError, match="controller 4: it is a controller, and only 0 of 1"):
+        verify(shop, acts=["5 s: replace the disk of controller-4"])
     sim = mk.Simulator(seed=1)
     first, *others = sim.cluster(brokers=3)
     sim.admin().create_topics([mk.NewTopic("orders", 1, 3)])

@@ -2,7 +2,7 @@
 
       stored          the leader's log has it once
       written twice   the leader's log has it more than once, because its producer has retried
-      lost            it was acknowledged, and the leader's log does not have it
+      lost            it was acknowledged or abandoned, and the leader's log does not have it
       aborted         it was written in a transaction that has been aborted
       deleted         retention, compaction or an administrator has removed it
       waiting         its producer still waits for the outcome
@@ -16,7 +16,10 @@ A record that a power failure has erased from every replica is lost at once, eve
 restarted. After a torn power failure it is "waiting", because only the recovery shows what is left.
 
 With acks=0, a record counts as acknowledged when its request has left. It can be lost before it
-reaches any log: when its connection breaks, or when its broker no longer leads.
+reaches any log: when its connection breaks, or when its broker is down or no longer leads.
+
+A record is *abandoned* if its program has ended normally while a producer still had it. Nobody has
+been told of a failure then, and nobody will send it again.
 """
 
 from __future__ import annotations
@@ -67,7 +70,7 @@ def fates_of(write: Write, copies: list[int]) -> list[str | None]:
 def _fate_of(write: Write, *, is_removed: bool) -> str | None:
     if write.transaction == "aborted":
         return "aborted"
-    if write.lost is not None:
+    if write.lost is not None or write.is_left_behind:
         return "lost"
     if write.outcome == "waiting" and not write.is_written_twice:
         return "waiting"
@@ -120,6 +123,7 @@ class Fates:
         self.losses: list[Loss] = []
         self._entries = entries
         self._broken: dict[Channel, int] = {}  # when each connection broke
+        self._down_since: dict[str, int] = {}  # for the machines that have no power in the end
         self._endings: dict[tuple[str, int], list[tuple[int, str]]] = defaultdict(list)
         """The moments and results of confirmed EndTxn requests, by cluster and producer id."""
         self._markers: dict[tuple[Partition, int], list[tuple[int, str]]] = defaultdict(list)
@@ -136,6 +140,13 @@ class Fates:
         if event.node == partition.leader.at(moment):
             markers = self._markers[partition, event.what["producer_id"]]
             markers.append((moment, event.what["result"]))
+
+    def on_crashed(self, moment: int, event: Event) -> None:
+        """A machine without power closes no connection, so only its restart would break them."""
+        self._down_since.setdefault(event.node, moment)
+
+    def on_started(self, moment: int, event: Event) -> None:
+        self._down_since.pop(event.node, None)
 
     def note_closing(self, moment: int, event: Event) -> None:
         """Note the moment at which a connection broke, because requests on it may be lost.
@@ -165,10 +176,14 @@ class Fates:
             if not write.is_binding:
                 continue
             write.repeats = _repeats_of(write)
+            if write.abandoned is not None and not write.kept:
+                is_under_way = write.attempts and not (write.appends or write.attempts[-1].error)
+                write.is_left_behind = not is_under_way or self._end_of_request(write) <= end
             if write.outcome != "acknowledged" or write.is_outdated or not partition.logs:
                 continue
             if write.acks == 0 and not write.appends:
-                self._follow_request(write)
+                if (lost := self._end_of_request(write)) <= self._entries.last:
+                    self._lose(write, lost)
             else:
                 promised = write.ended or 0
                 if write.acks == 0:  # it counts as acknowledged before it is appended
@@ -236,23 +251,24 @@ class Fates:
         if all(each.at(end) == "plain" for each in failures):
             self._lose(write, max([promised, *(each.since(end) for each in failures)]))
 
-    def _follow_request(self, write: Write) -> None:
-        """Decide whether a batch with acks=0 that no log has is lost, or may still arrive.
+    def _end_of_request(self, write: Write) -> int:
+        """Since when a batch that no log has, and that nobody will retry, can no longer arrive.
 
-        It is lost once its connection breaks, or another broker leads.
+        That is when its connection breaks, its broker is down, or another broker leads.
         """
         attempt = write.attempts[-1]
         partition = write.partition
         acknowledged = write.ended or attempt.left
         channel = self._entries.events[attempt.left].what.channel
-        lost = self._broken.get(channel, NOT_YET)
+        lost = min(
+            self._broken.get(channel, NOT_YET), self._down_since.get(attempt.broker, NOT_YET)
+        )
         later = partition.takeovers[bisect_right(partition.takeovers, acknowledged) :]
         for moment in [acknowledged, *later]:
             if partition.leader.at(moment) not in (attempt.broker, ""):
                 lost = min(lost, moment)
                 break
-        if lost <= self._entries.last:
-            self._lose(write, max(lost, acknowledged))
+        return max(lost, acknowledged)
 
     def _lose(self, write: Write, moment: int) -> None:
         if write.lost is None:

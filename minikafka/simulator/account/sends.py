@@ -70,6 +70,7 @@ class Write:
     ended: int | None = None  # when it got that outcome
     error: str = ""  # the name of its error; for a real client, a broker's latest answer
     offset: int | None = None  # the base offset in the acknowledgement
+    abandoned: int | None = None  # when its program ended normally, although it was still buffered
 
     # fates.py fills in the rest.
     kept: list[Batch] = field(default_factory=list)
@@ -77,6 +78,7 @@ class Write:
     transaction: str = ""  # "open", "committed", "aborted", or "" if no log has it in a transaction
     first_lost: int | None = None  # when a leader first lacked it, after its acknowledgement
     lost: int | None = None  # since when it is lost, if it is lost in the end
+    is_left_behind: bool = False  # it is lost without an acknowledgement, because it was abandoned
     repeats: list[Batch] = field(default_factory=list)
     """The duplicates of this batch that a leader has appended. A later leader may lack them."""
 

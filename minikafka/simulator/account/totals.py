@@ -30,12 +30,14 @@ class Tally:
 
         self.lost = self._totals((loss.moment, loss.records) for loss in writes.losses)
         """The running total of lost records. It falls if a later leader has them again."""
-        self.lost_despite_response = self._totals(
-            (write.first_lost, write.count)
-            for write in acknowledged
-            if write.first_lost and write.acks != 0
+        self.ever_lost = self._totals(
+            (write.first_lost, write.count) for write in writes.all if write.first_lost
         )
-        """The running total of acknowledged records that a leader ever lacked, except acks=0."""
+        """The running total of the acknowledged records that a leader has ever lacked."""
+        self.left_behind = self._totals(
+            (write.abandoned or 0, write.count) for write in writes.all if write.is_left_behind
+        )
+        """The running total of the records that are lost because their program has ended."""
         self.lost_records = [
             (self._history.time_of(write.lost), write.partition.name, offset, batch.epoch)
             for write in acknowledged

@@ -11,8 +11,8 @@ client may batch its records again, so retries.py finds its retries after all re
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from collections import defaultdict
-from collections.abc import Iterator
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterator
 from functools import cached_property
 from itertools import chain, repeat
 from operator import attrgetter
@@ -29,7 +29,7 @@ from minikafka.simulator.account.producers import Producers, valid_records
 from minikafka.simulator.account.retries import HangUps, Retries, acknowledge_earlier
 from minikafka.simulator.account.sends import Attempt, Send, Write
 from minikafka.simulator.account.timestamps import Timestamps
-from minikafka.trace import Event
+from minikafka.trace import Call, Event
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.end_txn import EndTxnRequest, EndTxnResponse
 from minikafka.wire.messages.produce import ProduceRequest, ProduceResponse
@@ -178,15 +178,15 @@ class Writes:
             self.by_batch[batch] = writes[0]
 
     def _read(self, entries: Entries) -> None:
-        handlers = {
-            name.removeprefix("on_"): getattr(reader, name)
-            for reader in (self._producers, self._fates, self)
-            for name in dir(reader)
-            if name.startswith("on_")
-        }
+        handlers: dict[str, list[Callable[..., None]]] = defaultdict(list)
+        for reader in self._producers, self._fates, self:
+            for name in dir(reader):
+                if name.startswith("on_"):
+                    handlers[name.removeprefix("on_")].append(getattr(reader, name))
         messages = MESSAGES if self.outside else ("Produce", "EndTxn", "left")
         for moment, entry in entries.of(*handlers.keys() - MESSAGES, *messages):
-            handlers[entry.kind](moment, entry)
+            for handler in handlers[entry.kind]:
+                handler(moment, entry)
 
     def on_sent(self, moment: int, event: Event) -> None:
         message = event.what
@@ -289,6 +289,29 @@ class Writes:
                     attempt.error = ErrorCode.of(result.error_code).name
                 elif result.base_offset >= 0:
                     attempt.offset = result.base_offset
+
+    def on_abandoned(self, moment: int, report: Call) -> None:
+        """A program has ended normally, and its library still had these records.
+
+        Some may be in requests already. The others appear only now.
+        """
+        left = Counter(report.what["records"])
+        for write in sorted(self._producers.unfinished[report.node], key=attrgetter("opened")):
+            place = write.partition.topic, write.partition.index
+            records = Counter((*place, each.key, each.value) for each in write.sends)
+            if records <= left:
+                left -= records
+                write.abandoned = moment
+        unsent: dict[Key, Write] = {}
+        for topic, index, key, value in left.elements():
+            if (topic, index) not in unsent:
+                unsent[topic, index] = write = self._open(
+                    moment, report.node, (topic, index), [], iter(())
+                )
+                write.abandoned = moment
+                self._producers.finish(write, "dropped", moment)
+            self._producers.sends.append(send := Send(report.node, topic, key, value, moment))
+            unsent[topic, index].add(send)
 
     def on_append(self, moment: int, event: Event) -> None:
         batch = self._history.appended[moment]

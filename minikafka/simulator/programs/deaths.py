@@ -22,7 +22,7 @@ FENCING = re.compile(
 
 
 class Death:
-    """`kind` is "program", "main thread", "thread", "task", "job", "child" or "fake module"."""
+    """`kind` is "program", "main thread", "thread", "task", "job", "child" or "callback"."""
 
     def __init__(self, time: int, kind: str, error: BaseException) -> None:
         self.time = time
@@ -33,20 +33,32 @@ class Death:
         self.is_fencing = self.is_kafka_error and any(
             FENCING.search(summary(each)) for each in _chain(error)
         )
+        is_exit = not (isinstance(error, Exception) or is_pytest_failure(error))
         if hidden := _hidden_by(error):
             error = hidden
             self.summary += f", after {summary(error)}"
         while isinstance(error, BaseExceptionGroup):
             error = error.exceptions[0]
-        self.is_assertion = kind == "fake module" or isinstance(error, AssertionError)
-        self.is_from_story = kind == "fake module" or _is_from_story(error.__cause__ or error)
+        self.is_assertion = is_pytest_failure(error) or isinstance(error, AssertionError)
+        self.is_from_story = _is_from_story(error.__cause__ or error)
         frames = [frame for frame, _ in walk_tb((error.__cause__ or error).__traceback__)]
         self.is_from_library = not (frames and is_users(frames[-1].f_globals))
+        is_users_error = is_pytest_failure(error) or not self.is_from_library
+        self.is_own_bug = is_users_error and not (is_exit or self.is_kafka_error)
+        self.is_expected = False  # see failures.py
         self.is_unhandled: Callable[[], bool] = lambda: True
         """A task, a job or a child keeps its error, so the program may still ask for it."""
 
     def __repr__(self) -> str:
         return f"{self.summary}, at {self.line}" if self.line else self.summary
+
+    def subject(self, program: str) -> str:
+        """Such as "a task of the program billing-1"."""
+        if self.kind == "program":
+            return f"the program {program}"
+        return (
+            f"{'the' if self.kind == 'main thread' else 'a'} {self.kind} of the program {program}"
+        )
 
 
 def _chain(error: BaseException | None) -> Iterator[BaseException]:
@@ -94,11 +106,3 @@ def is_kafka_error(error: BaseException | None) -> bool:
 def is_pytest_failure(error: BaseException) -> bool:
     """Whether `pytest.fail` or `pytest.raises` has raised this. pytest may not be installed."""
     return type(error).__name__ == "Failed" and not isinstance(error, Exception)
-
-
-def is_failed_check(error: BaseException) -> bool:
-    """Whether an `assert` is false or could not be evaluated, or pytest has failed the test."""
-    if is_pytest_failure(error) or isinstance(error, AssertionError):
-        return True
-    line = line_of_error(error) if isinstance(error, Exception) else None
-    return bool(line and line.text.startswith("assert "))

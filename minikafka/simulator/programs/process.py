@@ -26,7 +26,7 @@ from contextlib import contextmanager, redirect_stdout, suppress
 from contextvars import ContextVar
 from functools import partial
 from signal import SIG_DFL, SIGTERM
-from typing import Any
+from typing import Any, NamedTuple
 
 from minikafka.engine.client.arguments import function
 from minikafka.engine.client.facade import warn
@@ -36,8 +36,8 @@ from minikafka.ruleset import RuleError
 from minikafka.simulator.interrupts import restore_signal_handlers, signal_handlers
 from minikafka.simulator.listening.lock import refuse_beside_listener
 from minikafka.simulator.programs.aio import PATCHING, cancellation
-from minikafka.simulator.programs.deaths import Death, is_failed_check, is_in_users_code
-from minikafka.simulator.programs.real_sleep import SleepWatch
+from minikafka.simulator.programs.deaths import Death, is_in_users_code
+from minikafka.simulator.programs.real_sleep import IN_PROGRAM, SleepWatch
 from minikafka.simulator.programs.source_lines import Line, line_of_wait, summary_with_line
 from minikafka.simulator.programs.sqlite_locks import Databases, opener
 from minikafka.simulator.replay.recording import recorded
@@ -97,8 +97,10 @@ class Process:
 
     A program is an application that the simulator can kill, pause and restart, usually an
     `async def program(app)`. When it ends, `result` holds its return value, or `error` holds the
-    exception that it failed with. A failed `assert` also propagates from the call that advances
-    time, so that it fails your test. In a story, or with `supervise` or `on_exit`, it does not.
+    exception that it failed with. That exception also propagates from the call that advances time,
+    so that it fails your test, unless you have called `Simulator.expect` or `supervise`.
+
+    A fault for a program that has returned raises ValueError, because it could have no effect.
     """
 
     def __init__(self, sim: Any, program: Program[Any], name: str, cluster: str | None) -> None:
@@ -114,6 +116,7 @@ class Process:
         self._had_handler = False  # for SIGTERM, at any step
         self._deaths: list[Death] = []  # in all of its starts
         self._exit_calls: list[Callable[[], object]] = []
+        self._is_supervised = False
         self._databases = Databases()
         self._start()
 
@@ -162,12 +165,17 @@ class Process:
         Its SQLite connections lose their open transactions and release their locks. If a program
         kills or pauses its own process, it stops at its next `await`.
         """
+        self._require_not_ended("kill")
         if self.alive:
             self._killed_at.append(self._run.line())
             self._run.change("killed", "process_killed", "kill")
             if self._sim._running is not self._run:
                 self._run.bury()
                 self._run.exit()
+
+    def _require_not_ended(self, fault: str) -> None:
+        if self.state == "ended" and not self.is_stopped:
+            raise ValueError(f"cannot {fault} {self.name}: it has already ended")
 
     @recorded
     def on_exit(self, call: Callable[[], object]) -> None:
@@ -189,8 +197,12 @@ class Process:
         If the kill happens at the start of an `await`, the requests that the program just made are
         not sent. However, `acks=0` requests that a client library has already written to its socket
         still arrive.
+
+        It is an error if the program returns before that step, or if a story ends before it.
         """
-        self._run.steps_left, self._run.stops_at_step = plain(number) or 0, False
+        if number:
+            self._require_not_ended("kill")
+        self._run.aim(plain(number) or 0, stops=False)
 
     @recorded
     def stop(self, step: int | None = None) -> None:
@@ -203,11 +215,12 @@ class Process:
         A program made with `mk.script` or `mk.asyncio_program` gets SIGTERM. If it has no handler
         for that signal, this is the same as `kill`.
 
-        The program has 30 s to exit before it is killed, and an exception in that time does not
-        count as a failure.
+        The program has 30 s to exit before it is killed. An exception in that time counts as a
+        failure only if your own code raises it, and it is no KafkaError.
         """
+        self._require_not_ended("stop")
         if step:
-            self._run.steps_left, self._run.stops_at_step = plain(step), True
+            self._run.aim(plain(step), stops=True)
         elif not self._can_shut_down:
             self.kill()
         elif self.alive:
@@ -246,6 +259,7 @@ class Process:
     @recorded
     def pause(self) -> None:
         """Suspend the program and its clients, as SIGSTOP does."""
+        self._require_not_ended("pause")
         if self._run.state == "running":
             self._run.change("paused", "process_paused", "pause")
 
@@ -262,6 +276,22 @@ class Process:
         if self.alive:
             raise ValueError(f"{self.name} is running")
         self._start()
+
+
+class Aim(NamedTuple):
+    """A kill or a stop that waits for its step."""
+
+    program: str
+    verb: str
+    step: int
+    since: int
+
+    @property
+    def problem(self) -> str:
+        return (
+            f"cannot {self.verb} {self.program} at step {self.step}: it takes fewer steps than "
+            f"that after {self.since / MS:g} ms"
+        )
 
 
 class _Wait:
@@ -305,8 +335,8 @@ class _Run:
         sim._starts[self.name] += 1
         random = sim.random_for(f"{self.name}/program/{sim._starts[self.name]}")
         self._app = App(self, self._servers, self.name, random)
-        self._sleep_watch = SleepWatch(process.program)
-        self._failed_check: BaseException | None = None
+        self._sleep_watch = SleepWatch(sim, process.program, IN_PROGRAM)
+        self.is_restarting = False  # whether a supervisor has scheduled the next run
         self._hosts: list[Any] = []
         self._asyncio_hosts: list[Any] = []  # those among them that run an event loop
         self._main = _Strand(_Wait(self, never, sim.now), None)
@@ -316,6 +346,7 @@ class _Run:
         self._calls = self._calls_at = 0
         self.steps, self.steps_left = (0, 0), 0  # the latest ms with steps, and their count
         self.has_threads = self.stops_at_step = False
+        self._aim: Aim | None = None
         self.signal_handlers: dict[int, Any] = {}
         self._struck_line: Line | None = None
         self._main_task: Any = None  # of an asyncio program
@@ -328,6 +359,21 @@ class _Run:
         sim._record(self.name, "process_started", {"number": sim._starts[self.name]})
         self.check_soon()
 
+    @property
+    def is_stopped(self) -> bool:
+        return bool(self._process.is_stopped)
+
+    @property
+    def is_latest(self) -> bool:
+        return self._process._run is self
+
+    def note_failure(self, error: BaseException, death: Death) -> None:
+        self._sim._failures.add_from_process(error, death, self)
+
+    def on_callback_error(self, error: BaseException) -> None:
+        self._process._deaths.append(death := Death(self._sim.now, "callback", error))
+        self.note_failure(error, death)
+
     # --- Runner ---
     def host(self, node: Node, **_: Any) -> Any:
         if not node.name.startswith(f"{self.name}-"):  # instances may share a client.id
@@ -335,6 +381,7 @@ class _Run:
         config = getattr(node, "config", None)
         self._sim._servers.check_reachable(getattr(config, "bootstrap_servers", ()))
         host = self._sim._clients.start_in_process(node, self.name, self.check_soon)
+        host._report = self.on_callback_error
         self._hosts = [each for each in self._hosts if each.alive] + [host]
         if self.state != "running":  # the program has killed or paused its own process
             (host.pause if self.state == "paused" else host.kill)()
@@ -371,7 +418,7 @@ class _Run:
         death.is_unhandled = lambda: not child._is_checked
         if is_in_users_code(error):
             self._process._deaths.append(death)
-        self._note_failure(error)
+            self.note_failure(error, death)
 
     def run_asyncio(self, main: Callable[[str], Awaitable[Any]], servers: str) -> Awaitable[Any]:
         from minikafka.simulator.programs.aio.node import start
@@ -396,6 +443,17 @@ class _Run:
         return found
 
     # --- steps ---
+    def aim(self, step: int, *, stops: bool) -> None:
+        """Strike at this step from now. 0 cancels that."""
+        self.steps_left, self.stops_at_step = step, stops
+        if self._aim is not None and not step:
+            self._sim._open_aims.pop(self._aim, None)
+        self._aim = (
+            Aim(self.name, "stop" if stops else "kill", step, self._sim.now) if step else None
+        )
+        if self._aim is not None:
+            self._sim._open_aims[self._aim] = None
+
     def survives_step(self, coroutine: Any) -> bool:
         """Count a step. False means that the caller must kill the process."""
         self.steps = self._sim.now // MS, self._process._steps_in_this_ms + 1
@@ -404,6 +462,7 @@ class _Run:
             self._process._had_handler = True
         if self.steps_left:
             return True
+        self._sim._open_aims.pop(self._aim, None)
         line = line_of_wait(coroutine)
         self._process._struck_at.append(line.text if line else "")
         if self.stops_at_step and self._process._can_shut_down:
@@ -496,10 +555,10 @@ class _Run:
                 error.add_note(FOREIGN_AWAIT)
             if sim._calendar.ahead_ms and "SQLite objects created in a thread" in str(error):
                 error.add_note(IN_BACKGROUND)
-            self._end(None, error)
-            if isinstance(error, KeyboardInterrupt | RuleError | MissingExtra):
+            is_for_caller = isinstance(error, KeyboardInterrupt | RuleError | MissingExtra)
+            self._end(None, error, is_for_caller)
+            if is_for_caller:
                 raise
-            self._note_failure(error)
         else:
             strand.wait = wait
             self._strands.append(strand)  # at the end, so that the strands take turns
@@ -518,32 +577,29 @@ class _Run:
             self.check_soon()
         if self.state in ("killed", "failed", "ended"):
             self.exit()
-        if mistake := self._sleep_watch.error or self._failed_check:
-            self._sleep_watch.error = self._failed_check = None
-            raise mistake
 
-    def _note_failure(self, error: BaseException) -> None:
-        """A failed `assert` fails the test, unless a story's verdict or a supervisor reports it."""
-        is_watched = self._sim._must_repeat or self._process._exit_calls
-        if not is_watched and is_failed_check(error):
-            self._failed_check = error
-
-    def _end(self, result: object, error: BaseException | None) -> None:
+    def _end(self, result: object, error: BaseException | None, is_raised: bool = False) -> None:
         if self.state == "killed":
             return
+        sim, process, fields = self._sim, self._process, {}
         if isinstance(error, SystemExit) and not error.code:
             error = None
-        fields = {}
-        if self._process.is_stopped:
+        death = None if error is None else Death(sim.now, "program", error)
+        if error is not None and death and process.is_stopped and not death.is_own_bug:
             if isinstance(error, Exception):
                 fields["error"] = summary_with_line(error)
             error = None
-        self._process.result, self._process.error = result, error
-        if error is None:
+        process.result, process.error = result, error
+        if error is None or death is None:
             self.change("ended", "process_ended", "kill", **fields)
-        else:
-            self._process._deaths.append(Death(self._sim.now, "program", error))
-            self.change("failed", "process_failed", "kill", error=repr(error))
+            if self._aim in sim._open_aims and self._aim and not sim._must_repeat:
+                sim._failures.add_mistake(ValueError(self._aim.problem))
+            return
+        process._deaths.append(death)
+        self.change("failed", "process_failed", "kill", error=repr(error))
+        if not is_raised:
+            self.note_failure(error, death)
+        if (sim._failures.is_judged or process._is_supervised) and not death.is_expected:
             warn(self.name, f"the program has failed at {self.now_ms():g} ms", error)
 
     def change(self, state: str, event: str, method: str, **fields: str) -> None:
@@ -555,6 +611,9 @@ class _Run:
                 if state != "killed" or host.node.uses_acks_0:
                     host._finish_sending(requests)
         self._sim._record(self.name, event, fields)
+        if state == "ended" and not self.is_stopped:
+            for host in self._asyncio_hosts:
+                host.node.report_abandoned()
         for host in self._hosts:
             if host.alive:
                 getattr(host, method)()

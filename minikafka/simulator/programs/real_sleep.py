@@ -1,7 +1,9 @@
-"""Refuses `time.sleep` in a program, where it would take real time instead of virtual time.
+"""Keeps `time.sleep` from taking real time instead of virtual time.
 
-A coroutine can wait only at an `await`. In a script or an asyncio program, `time.sleep` does take
-virtual time (programs/aio/environment.py).
+      in a story or a scheduled function     it is `sim.run`
+      in a program or a delivery callback    it is an error, because neither may block
+
+In a script or an asyncio program, it suspends only that program (programs/aio/environment.py).
 """
 
 from __future__ import annotations
@@ -12,61 +14,83 @@ from contextvars import ContextVar
 from functools import lru_cache, partial
 from inspect import unwrap
 from typing import Any
+from weakref import ref
 
-from minikafka.support.origins import package_of, users_modules
+from minikafka.support.origins import package_of, users_modules, variables_of
 
 Name = tuple[dict[str, Any], str]
 
 REAL_SLEEP = time.sleep
-_watch: ContextVar[SleepWatch | None] = ContextVar("sleep_watch", default=None)
+IN_PROGRAM = (
+    "time.sleep takes no virtual time, so a simulated program cannot call it. Write "
+    "`await app.sleep({ms:g})`, which counts milliseconds"
+)
+IN_CALLBACK = (
+    "time.sleep takes no virtual time, so a simulated client's callback cannot call it. "
+    "To do something later, call `sim.call_later({ms:g}, function)`"
+)
+current_watch: ContextVar[SleepWatch | None] = ContextVar("current_watch", default=None)
 
 
 def sleep(seconds: float, /) -> None:
-    """Replaces `time.sleep` during a program's step. Anywhere else, it only sleeps.
+    """Replaces `time.sleep` while simulated code runs. Anywhere else, it only sleeps.
 
-    It also sleeps for the standard library, which waits in this way for a real process or lock.
+    It also sleeps for the standard library and for minikafka, which wait in this way for a real
+    process or lock.
     """
-    watch, caller = _watch.get(), package_of(sys._getframe(1).f_globals)
-    if watch is not None and seconds > 0 and caller not in sys.stdlib_module_names:
-        watch.error = RuntimeError(
-            "time.sleep takes no virtual time, so a simulated program cannot call it. Write "
-            f"`await app.sleep({float(seconds) * 1_000:g})`, which counts milliseconds"
-        )
-        raise watch.error
-    REAL_SLEEP(seconds)
+    watch, caller = current_watch.get(), package_of(sys._getframe(1).f_globals)
+    if watch is None or seconds <= 0 or caller in sys.stdlib_module_names or caller == "minikafka":
+        REAL_SLEEP(seconds)
+    else:
+        watch.sleep(float(seconds) * 1_000)
 
 
 class SleepWatch:
-    """A context manager for each step of one program.
+    """A context manager around simulated code. `refusal` is the error's text, if it may not block.
 
-    It leaves a mock in place, even one that the program has set. `Patches` would remove that one.
+    It leaves a mock in place, even one that the code has set. `Patches` would remove that one.
     """
 
-    def __init__(self, program: Any) -> None:
-        while isinstance(program, partial):
-            program = program.func
-        own = _names_in(getattr(unwrap(program), "__globals__", {}))
-        self._names = [(vars(time), "sleep"), *own, *_users_names(len(sys.modules))]
-        self.error: RuntimeError | None = None
+    def __init__(self, sim: Any, function: Any = None, refusal: str = "") -> None:
+        while isinstance(function, partial):
+            function = function.func
+        self.sim = ref(sim)  # a killed program's tasks keep their context for ever
+        self.refusal = refusal
+        own = getattr(unwrap(function), "__globals__", None)  # a worker has them in no module
+        own = variables_of(sys.modules.get("__main__")) if own is None else own
+        self._names = [(vars(time), "sleep"), *_names_in(own), *_users_names(len(sys.modules))]
+
+    def sleep(self, ms: float) -> None:
+        sim: Any = self.sim()
+        if not self.refusal:
+            sim.run(ms)
+            return
+        error = RuntimeError(self.refusal.format(ms=ms))
+        sim._failures.add_mistake(error)  # the code may catch it
+        raise error
 
     def __enter__(self) -> None:
-        self._token = _watch.set(self)
-        self._replace(REAL_SLEEP, sleep)
+        self._token = current_watch.set(self)
+        self._replaced = _replace(self._names, REAL_SLEEP, sleep)
 
     def __exit__(self, *_: object) -> None:
-        self._replace(sleep, REAL_SLEEP)
-        _watch.reset(self._token)
+        current_watch.reset(self._token)
         del self._token
+        _replace(self._replaced if current_watch.get() else self._names, sleep, REAL_SLEEP)
 
-    def _replace(self, old: object, new: object) -> None:
-        for variables, name in self._names:
-            if variables.get(name) is old:
-                variables[name] = new
+
+def _replace(names: list[Name], old: object, new: object) -> list[Name]:
+    """Returns the names that it has changed."""
+    found = [(variables, name) for variables, name in names if variables.get(name) is old]
+    for variables, name in found:
+        variables[name] = new
+    return found
 
 
 def _names_in(variables: dict[str, Any]) -> list[Name]:
     """The names from `from time import sleep`."""
-    return [(variables, name) for name, value in [*variables.items()] if value is REAL_SLEEP]
+    items = [*variables.items()]
+    return [(variables, name) for name, value in items if value is REAL_SLEEP or value is sleep]
 
 
 @lru_cache(maxsize=1)

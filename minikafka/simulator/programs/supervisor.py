@@ -27,8 +27,9 @@ def supervise(sim: Simulator, process: Process) -> list[BaseException]:
 
     The process is restarted up to 30 times after a KafkaError, and up to 3 times after other
     errors. A KafkaError does not count towards the limit if it happens while a broker or controller
-    is down or paused, or while a network link is cut. A process that is killed, or that ends
-    without an error, is not restarted.
+    is down or paused, or while a network link is cut. After the last restart, the next error fails
+    the run, as it would without a supervisor. A process that is killed, or that ends without an
+    error, is not restarted.
     """
     if not isinstance(process, Process):
         raise TypeError(f"process must be the result of sim.process(…), not {process!r}")
@@ -46,8 +47,10 @@ def supervise(sim: Simulator, process: Process) -> list[BaseException]:
         if not is_excused:
             left[kind] -= 1
         if left[kind] >= 0:
+            process._run.is_restarting = True
             sim.call_later(1_000, lambda: process.error is error and process.restart())
 
+    process._is_supervised = True
     process.on_exit(on_exit)
     return errors
 

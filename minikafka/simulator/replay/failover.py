@@ -61,7 +61,9 @@ def require_outcome(sim: Simulator) -> None:
 
 def _is_at_risk(write: Write, last: int) -> bool:
     """Whether a replica that may be elected lacks an acknowledged batch."""
-    if write.outcome != "acknowledged" or not (write.kept and write.is_binding):
+    if write.outcome != "acknowledged" or not write.is_binding or write.lost is not None:
         return False
+    if not write.kept:
+        return write.acks == 0 and not write.appends  # it is still on its way
     logs = (write.partition.logs[name] for name in write.partition.decided_isr.at(last))
     return any(all(log.batch_with(it.base, last) is not it for it in write.kept) for log in logs)

@@ -27,8 +27,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
+from dataclasses import dataclass, field
 from difflib import get_close_matches
-from typing import NamedTuple
 from urllib.parse import quote, unquote
 
 from minikafka.simulator.hardware import MAX_SLOWDOWN
@@ -132,7 +132,8 @@ _PROGRAM = r"(?:(?:program|process) (.+?)|(?!(?:broker|controller|node)-)(\w+-\d
 """A name that a program has by default, such as shout-1, needs no word before it."""
 
 
-class Act(NamedTuple):
+@dataclass(frozen=True, order=True)
+class Act:
     """A fault or a repair at a given time.
 
     `broker` and `other` store the numbers of the short form, whatever they mean. To read one, use
@@ -151,6 +152,8 @@ class Act(NamedTuple):
     program: str = ""
     leader_of: str = ""
     """A partition, such as "orders-0". A repair applies to the leaders that such acts have hit."""
+    roles: tuple[str, ...] = field(default=(), compare=False, repr=False)
+    """What its words call each of its nodes: "broker", "controller" or "node"."""
 
     def __str__(self) -> str:
         letter = LETTERS.get(self.what, self.what)
@@ -240,7 +243,8 @@ class Act(NamedTuple):
     def words(self) -> str:
         """A description, such as "kill broker 3"."""
         fitting = [each for each in WORDS[self.what] if ("{two}" in each) == bool(self.other)]
-        one, two = f"broker {self.broker}", f"broker {self.other}"
+        roles = *self.roles, "broker", "broker"
+        one, two = f"{roles[0]} {self.broker}", f"{roles[1]} {self.other}"
         if self.leader_of:
             one = _the_leader(self.what, self.leader_of)
         if self.program:
@@ -254,7 +258,11 @@ class Act(NamedTuple):
     def spelled(self) -> str:
         """The act as a reader writes it, such as "5 s: kill broker-3"."""
         seconds = f"{self.at_ms // 1_000}.{self.at_ms % 1_000:03}".rstrip("0").rstrip(".")
-        words = self.words if self.program else self.words.replace("broker ", "broker-")
+        words = (
+            self.words
+            if self.program
+            else re.sub(r"(broker|controller|node) (?=\d)", r"\1-", self.words)
+        )
         return f"{seconds} s: {words}"
 
 
@@ -272,7 +280,8 @@ def _parse_words(text: str) -> Act:
             examples.append(wording.format(one=name, two="broker-2", number=1, amount=500))
             if found := re.fullmatch(wording.format_map(_BLANKS), words.strip()):
                 one, two, *_ = *map(int, found.groups()), 0, 0
-                return Act(at_ms, what, one, two)
+                roles = re.findall(r"(broker|controller|node)[- ]\d", words)
+                return Act(at_ms, what, one, two, roles=tuple(roles))
     written = text.partition(":")[2].strip()  # a name keeps its case
     of_leader = re.sub("(?i)active controller", f"leader of {QUORUM}", written)
     for what in FOR_LEADERS:
@@ -307,11 +316,16 @@ def _the_leader(what: str, partition: str) -> str:
     return f"the former {role}" if what == "mend" else f"the {role}"
 
 
+def _checked(act: str | Act) -> Act:
+    parsed = Act.parse(str(act))
+    return act if isinstance(act, Act) and act == parsed else parsed  # the short form has no roles
+
+
 def parse_acts(acts: Iterable[str | Act]) -> tuple[Act, ...]:
     """Check acts, and sort them by time. Raises ValueError."""
     if isinstance(acts, str):
         raise ValueError(f"acts must be a list, such as [{acts!r}]")
-    parsed = [Act.parse(str(act)) for act in acts]
+    parsed = [_checked(act) for act in acts]
     if sum(act.wait_ms for act in parsed) > LONGEST_WAIT_MS:
         raise ValueError(f"the acts of one run can let at most {LONGEST_WAIT_MS} ms pass")
     return tuple(sorted(parsed, key=lambda act: act.at_ms))

@@ -5,11 +5,15 @@
 A *story* is a function that takes a simulator. An *act* is a fault or a repair (fault_phrases.py).
 The same seed gives the same run, so a run with one more act is identical up to that act, and then
 diverges.
+
+An act happens to exactly what it names, or not at all. `begin` then notes why, and `check_acts`
+raises that as an error. Only the faults that a search invents may miss. A repair of something that
+is not broken has nothing to miss.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from functools import partial
 from inspect import signature
@@ -17,6 +21,7 @@ from itertools import product
 from typing import Any
 
 from minikafka.engine.admin import Admin
+from minikafka.engine.broker.member import Member
 from minikafka.engine.producer.producer import Producer
 from minikafka.node import MS
 from minikafka.ruleset import Rules
@@ -40,6 +45,8 @@ from minikafka.wire.messages.create_topics import CreateTopicsRequest
 Story = Callable[[Simulator], object]
 
 SLOW = Link(latency_us=400_000, jitter_us=100_000)
+NEED_A_PROCESS = "kill", "power", "close", "pause", "expire"
+TOO_EARLY = "its target starts later"
 
 
 class Reached(BaseException):
@@ -66,7 +73,7 @@ def play(
     if at_ms is not None:
         sim.call_later(at_ms, stop)
     sim._must_repeat = True
-    with suppress(Reached):
+    with suppress(Reached), sim._watching_sleep(story):
         story(sim)
     sim._must_repeat = False
     return sim
@@ -81,40 +88,87 @@ def with_settings(story: Callable[..., object], settings: Mapping[str, Any]) -> 
     return partial(story, **settings)
 
 
-def check_acts(acts: Iterable[Act], sims: Sequence[Simulator]) -> None:
-    """Raise ValueError if none of these finished runs has an act's nodes or lasts long enough."""
-    ids = sorted({host.node_id for sim in sims for host in sim.cluster_hosts()})
-    in_racks = {host.node_id for sim in sims for host in sim.broker_hosts() if rack_of(host)}
-    end_ms = max(sim.now for sim in sims) // 1_000
-    programs = sorted({name for sim in sims for name in sim.processes})
+def check_acts(acts: Iterable[Act], sim: Simulator, end_us: int | None = None) -> None:
+    """Raise ValueError unless each act, and each kill at a step, has happened in this run.
+
+    If harm has ended the story early, `end_us` is its usual end. The acts that it has not reached
+    are then no mistake.
+    """
     for act in acts:
-        if act.program and act.program not in programs:
-            raise ValueError(f"cannot {act.words}: the programs are {programs}, the nodes {ids}")
-        if any(node not in ids for node in act.nodes):
-            raise ValueError(f"cannot {act.words}: the nodes are {ids}")
-        if act.what != "mend" and any(act in it._missed_acts and _exists(it, act) for it in sims):
-            raise ValueError(f"{act.spelled!r} is too early: its target starts later")
-        if act.what in ("isolate", "slow") and not act.program and len(ids) == 1:
-            raise ValueError(f"cannot {act.words}: there is no other server. Pause it instead")
-        if act.what in FOR_THE_ENGINE and not all(map(_has_only_the_engine, sims)):
-            raise ValueError(f"cannot {act.words}: that works only with the engine's brokers")
-        if act.what in FOR_RACKS and act.broker not in in_racks:
-            raise ValueError(f"cannot {act.words}: it has no rack; use sim.cluster(racks=[…])")
-        if act.what in FOR_TOPICS and not any(_topics_for(sim, act) for sim in sims):
-            raise ValueError(f"cannot {act.words}: the run has no such topic or partition")
-        if act.leader_of and not any(_leaders_for(sim, act) for sim in sims):
-            why = "no such act has hit its leader" if act.what == "mend" else "it has no leader"
-            raise ValueError(f"cannot {act.words}: {why} by {act.at_ms} ms")
-        if act.what == "widen" and not any(map(fed_topics, sims)):
-            raise ValueError(f"cannot {act.words}: feed creates no topic in this story")
-        if act.at_ms > end_ms:
+        if act in sim._missed_acts:
+            problem = mismatch(sim, act) if sim._missed_acts[act] == TOO_EARLY else ""
+            problem = problem or sim._missed_acts[act]
+            if problem != TOO_EARLY or act.what != "mend":
+                raise ValueError(refusal(act, problem))
+        if act.at_ms > (end_ms := max(sim.now, end_us or 0) // MS):
             raise ValueError(f"{act.spelled!r} is too late: the run ends at {end_ms} ms")
+        if act.what == "widen" and not fed_topics(sim):
+            raise ValueError(refusal(act, "feed creates no topic in this story"))
+    if end_us is None:
+        for aim in filter(None, sim._open_aims):
+            raise ValueError(aim.problem)
 
 
-def _exists(sim: Simulator, act: Act) -> bool:
-    """Whether the run has the act's nodes or its program by now."""
-    ids = {host.node_id for host in sim.cluster_hosts()}
-    return ids.issuperset(act.nodes) and act.program in ("", *sim.processes)
+def refusal(act: Act, problem: str) -> str:
+    if problem == TOO_EARLY:
+        return f"{act.spelled!r} is too early: {problem}"
+    return f"cannot {act.words}: {problem}"
+
+
+def mismatch(sim: Simulator, act: Act) -> str:
+    """Why an act does not suit this run's nodes, programs and topics, or "" if it does."""
+    hosts = {host.node_id: host for host in sim.cluster_hosts()}
+    if act.program and act.program not in sim.processes:
+        return f"the programs are {sorted(sim.processes)}, the nodes {sorted(hosts)}"
+    if not hosts.keys() >= {*act.nodes}:
+        return f"the nodes are {sorted(hosts)}"
+    for role, node in zip(act.roles, act.nodes, strict=False):
+        if not _has_role(hosts[node], role):
+            names = ", ".join(each.name for each in hosts.values() if _has_role(each, role))
+            return f"node {node} is no {role}; the {role}s are {names}"
+    if act.what in ("isolate", "slow") and not act.program and len(hosts) == 1:
+        return "there is no other server. Pause it instead"
+    if act.what in FOR_THE_ENGINE and not all(host._is_engine for host in hosts.values()):
+        return "that works only with the engine's brokers"
+    if act.what in FOR_RACKS and not rack_of(hosts[act.broker]):
+        return "it has no rack; use sim.cluster(racks=[…])"
+    if act.what in FOR_TOPICS and not _topics_for(sim, act):
+        return "the run has no such topic or partition"
+    if act.leader_of and not _leaders_for(sim, act):
+        why = "no such act has hit its leader" if act.what == "mend" else "it has no leader"
+        return f"{why} by {act.at_ms} ms"
+    return ""
+
+
+def _has_role(host: SimulatedBroker, role: str) -> bool:
+    if role == "controller" and isinstance(host.node, Member):
+        return host.node_id in host.node.quorum.voters.by_id or not host.address
+    return role != "broker" or bool(host.address)
+
+
+def _obstacle(sim: Simulator, act: Act) -> str:
+    """Why an act cannot happen now, or "" if it can."""
+    hosts = {host.node_id: host for host in sim.cluster_hosts()}
+    if not (hosts.keys() >= {*act.nodes} and act.program in ("", *sim.processes)):
+        return TOO_EARLY
+    if problem := mismatch(sim, act):
+        return problem
+    if act.program:
+        process = sim.processes[act.program]
+        if (
+            act.what != "mend"
+            and not process.alive
+            and (act.what != "isolate" or process.state == "ended")
+        ):
+            state = "been killed" if process.state == "killed" else process.state
+            return f"it has already {state} by {act.at_ms} ms"
+        return ""
+    for host in _leaders_for(sim, act) if act.leader_of else map(hosts.__getitem__, act.nodes):
+        if act.what in NEED_A_PROCESS and not host.alive:
+            return f"{host.name} is already down at {act.at_ms} ms"
+        if act.what == "replace-disk" and (problem := host._why_its_disk_is_needed()):
+            return problem
+    return ""
 
 
 def fed_topics(sim: Simulator) -> list[str]:
@@ -126,13 +180,11 @@ def fed_topics(sim: Simulator) -> list[str]:
 
 
 def begin(sim: Simulator, act: Act) -> None:
-    """Carry out an act. It has no effect if its target does not exist (see `check_acts`)."""
-    if not _exists(sim, act):
-        sim._missed_acts.append(act)
+    """Carry out an act, or note why that is impossible."""
+    if problem := _obstacle(sim, act):
+        sim._missed_acts[act] = problem
         return
     hosts = {host.node_id: host for host in sim.cluster_hosts()}
-    if act.what in FOR_THE_ENGINE and not _has_only_the_engine(sim):
-        return
     names = [hosts[node].name for node in act.nodes]
     others = [host.name for node, host in hosts.items() if node != act.broker]
     match act.what:
@@ -221,15 +273,17 @@ def _leaders_for(sim: Simulator, act: Act) -> list[SimulatedBroker]:
 
 
 def _begin_on_message(sim: Simulator, act: Act, message: int) -> None:
+    sim._missed_acts[act] = f"that message is not in flight at {act.at_ms} ms"
     if sim.trace is not None and message >= len(sim.trace):
         # On a fast network, a message leaves and arrives in the same millisecond as the act.
         sim.trace.listeners.append(partial(_begin_when_sent, sim, act))
-    elif act.delay_ms is not None:
-        sim.delay(message, act.delay_ms)
-    elif act.what == "lose":
-        sim.lose(message)
+        return
+    if act.delay_ms is not None:
+        has_hit = sim.delay(message, act.delay_ms)
     else:
-        sim.repeat(message)
+        has_hit = sim.lose(message) if act.what == "lose" else sim.repeat(message)
+    if has_hit:
+        del sim._missed_acts[act]
 
 
 def _begin_on_program(sim: Simulator, act: Act) -> None:
@@ -250,7 +304,7 @@ def _begin_on_program(sim: Simulator, act: Act) -> None:
                 sim.cut(process.name, host.name)
             note_isolated(sim, process.name)
         case "mend":
-            process.kill_at_step(None)
+            process._run.steps_left = 0  # unlike `kill_at_step(None)`, this counts as a miss
             sim.heal(process.name)
             process.resume()
             if process.state in ("killed", "failed"):
@@ -263,10 +317,6 @@ def _restart_once_stopped(sim: Simulator, process: Process) -> None:
         sim.call_later(100, partial(_restart_once_stopped, sim, process))
     elif process.is_stopped:
         process.restart()
-
-
-def _has_only_the_engine(sim: Simulator) -> bool:
-    return all(host._is_engine for host in sim.cluster_hosts())
 
 
 def rack_of(host: SimulatedBroker) -> str | None:
@@ -301,8 +351,7 @@ class _Operator(Admin):
 
 def _visit(sim: Simulator, act: Act) -> None:
     """Send a record or change a config, with a client of the reader's own."""
-    if not (topics := _topics_for(sim, act)):
-        return
+    topics = _topics_for(sim, act)
     name, kind = ("you", Producer) if act.what == "send" else ("operator", _Operator)
     if name not in sim._visitors:
         addresses = ",".join(str(host.address) for host in sim.broker_hosts())

@@ -59,12 +59,14 @@ def run_with_faults(seed, protocol, version):
     return [e for e in sim.trace.of("marker") if "abort" in str(e.what).lower()]
 
 
+@pytest.mark.usefixtures("expected_failures")
 @pytest.mark.slow
 @pytest.mark.parametrize(("protocol", "version"), [("classic", 1), ("classic", 2), ("consumer", 2)])
 def test_two_instances_write_each_record_once(protocol, version):
     assert run_with_faults(0, protocol, version)  # the faults have aborted transactions
 
 
+@pytest.mark.usefixtures("expected_failures")
 def test_a_removed_member_cannot_commit():
     """It has forgotten its generation, and a group accepts offsets that come without one."""
 
@@ -79,6 +81,7 @@ def test_a_removed_member_cannot_commit():
     assert outcome(slow, 20_000).action == "abort"
 
 
+@pytest.mark.usefixtures("expected_failures")
 def test_giving_up_partitions_within_the_block_aborts():
     async def program(app):
         consumer, producer = app.consumer(**GROUP), app.producer(transactional_id="t")

@@ -7,6 +7,7 @@ import sys
 import warnings
 import weakref
 from functools import partial
+from traceback import format_exception_only
 
 import pytest
 
@@ -205,7 +206,7 @@ def test_a_program_can_kill_its_own_process():
     assert (output(sim), process.error, process.alive) == ([b"first"], None, False)
 
 
-def test_an_exception_ends_the_process_without_a_commit_and_is_shown(caplog):
+def test_an_exception_ends_the_process_without_a_commit_and_fails_the_run():
     async def fail(app):
         consumer = app.consumer(group_id="g", auto_offset_reset="earliest")
         consumer.subscribe("in")
@@ -214,10 +215,10 @@ def test_an_exception_ends_the_process_without_a_commit_and_is_shown(caplog):
 
     sim = world(records=4)
     process = sim.process(fail)
-    sim.run(5_000)
+    with pytest.raises(KeyError, match="from the program fail-1"):
+        sim.run(5_000)
+    sim.run(100)
     assert repr(process.error) == sim.trace.of("process_failed")[0].what["error"]
-    assert "fail-1: the program has failed" in caplog.text
-    assert 'raise KeyError("oops")' in caplog.text
     assert not sim.admin().list_consumer_group_offsets("g")
     assert not sim.admin().describe_consumer_groups(["g"])["g"].members
 
@@ -335,6 +336,7 @@ def is_not_async(app):
     pass
 
 
+@pytest.mark.usefixtures("expected_failures")
 @pytest.mark.parametrize(
     ("program", "fix"),
     [
@@ -351,14 +353,15 @@ def is_not_async(app):
     ],
 )
 @pytest.mark.parametrize("in_a_notebook", [False, True])
-def test_a_mistake_names_its_fix(program, fix, in_a_notebook, caplog):
+def test_a_mistake_names_its_fix(program, fix, in_a_notebook):
     async def cell():
         return outcome(program)
 
-    assert isinstance(asyncio.run(cell()) if in_a_notebook else outcome(program), Exception)
-    assert fix in caplog.text
+    error = asyncio.run(cell()) if in_a_notebook else outcome(program)
+    assert fix in "".join(format_exception_only(error))
 
 
+@pytest.mark.usefixtures("expected_failures")
 def test_a_blocking_call_in_a_program_is_an_error():
     async def program(call, app):
         call()

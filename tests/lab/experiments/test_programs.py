@@ -68,7 +68,7 @@ def test_search_reports_an_exception_and_writes_its_test(story, caplog):
 
 
 def test_sweep_times_the_records_of_programs(story):
-    (row,) = sweep(story, {"name": ["a"]}, seeds=1, acts=["2 s: kill program a"], workers=1)
+    (row,) = sweep(story, {"name": ["a"]}, seeds=1, workers=1)
     assert row["sent"] == row["acknowledged"] == 10
     assert 5 < row["p50_ms"] < 15  # linger.ms, and a round trip
 

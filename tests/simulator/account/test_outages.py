@@ -52,13 +52,13 @@ def test_a_cut_does_not_wake_a_paused_leader():
     assert outages(sim).intervals == [[paused, sim.now]]
 
 
-def test_a_leader_is_isolated_only_while_it_is_cut_off_from_its_whole_cluster():
+def test_a_leader_does_not_work_once_it_is_cut_off_from_all_its_followers():
     sim, first, second = two_brokers()
     sim.cluster(brokers=1, name="west")
     cut_follower = partial(sim.cut, second, first, both_ways=False)
     cut_controller = partial(sim.cut, first, "controller-3", both_ways=False)
-    _, isolated, healed = play(sim, cut_follower, cut_controller, sim.heal)
-    assert outages(sim).intervals == [[isolated, healed]]
+    cut, _, healed = play(sim, cut_follower, cut_controller, sim.heal)
+    assert outages(sim).intervals == [[cut, healed]]
 
 
 def test_a_restarted_leader_has_to_be_elected_again():

@@ -69,7 +69,7 @@ def test_what_is_not_lost_can_be_read(start, fault, acks):
     kept = total(tally.acknowledged) - total(tally.lost) + total(tally.duplicates)
     assert tally.sent == total(tally.acknowledged) > 50
     assert kept == readable(sim)
-    assert tally.lost_despite_response == (tally.lost if acks else [])
+    assert tally.ever_lost == tally.lost
 
 
 def test_a_record_on_its_way_is_not_lost():
@@ -98,4 +98,5 @@ def test_every_tool_gives_the_same_count_for_acks_0():
     assert twins(shop, {"acks": 0}, {"acks": 1}, seeds=[7], acts=acts).a.lost == [lost]
     both = TwoTheatres(shop, {"acks": 0}, {"acks": 1}, acts=acts)
     assert f"acks = 0: {lost} of {sent} sent records lost" in both.text()
-    verify(shop, {"acks": 0}, acts=acts)  # nothing was promised
+    with pytest.raises(AssertionError, match=r"(?s)records are lost.*With acks=0"):
+        verify(shop, {"acks": 0}, acts=acts)

@@ -4,7 +4,6 @@ import socket
 import subprocess
 import sys
 from contextlib import ExitStack
-from subprocess import PIPE
 
 import pytest
 
@@ -114,7 +113,7 @@ def test_a_new_client_finds_the_broker_that_it_can_reach():
 
 
 @pytest.mark.slow
-def test_each_process_that_a_cut_spares_is_logged_and_warned_of(caplog):
+def test_a_cut_reaches_a_later_process_with_the_same_id():
     sim = mk.Simulator()
     sim.broker()
     with sim.listen() as kafka:
@@ -122,14 +121,13 @@ def test_each_process_that_a_cut_spares_is_logged_and_warned_of(caplog):
             assert wire.works()
         sim.cut("app_till", "broker-1")
         admin = f"minikafka.Admin({kafka.bootstrap_servers!r}, client_id='app:till')"
-        code = f"import minikafka; {admin}.describe_cluster(); print(flush=True); input()"
-        for _ in range(2):
-            with subprocess.Popen([sys.executable, "-c", code], stdin=PIPE, stdout=PIPE) as child:
-                assert child.stdout.readline(), "the cut spares this process"
-                with pytest.warns(UserWarning, match="but not app_till#2, with"):
-                    sim.cut("app_till", "broker-1")
-                child.communicate(b"\n")
-    assert caplog.text.count("app_till#2: this new client has its own links") == 2
+        code = f"import minikafka; {admin}.describe_cluster()"
+        with subprocess.Popen([sys.executable, "-c", code]) as child:
+            assert sim.run_until(lambda: "app_till#2" in kafka.clients, PATIENCE_MS)
+            sim.run(500)
+            assert child.poll() is None
+            sim.heal("app_till")
+            assert child.wait(30) == 0
 
 
 @pytest.mark.slow

@@ -203,6 +203,7 @@ def test_programs_and_loops_go_on_without_a_call_that_waits(sim, recwarn):
     assert not recwarn.list
 
 
+@pytest.mark.usefixtures("expected_failures")
 def test_a_program_is_told_how_to_open_sqlite(sim):
     database = sqlite3.connect(":memory:")
 

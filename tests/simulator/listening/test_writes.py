@@ -109,7 +109,7 @@ def test_a_failed_request_is_split_and_one_part_is_given_up(sim, shop):
 
 
 def test_a_held_request_arrives_after_its_retry(sim, shop):
-    sim.cut("shop", "broker-1")
+    sim.cut(shop.host, "broker-1")
     shop.produce("tea cake")
     shop.reconnect()
     other = Client(sim, "shop#2")

@@ -52,6 +52,7 @@ def with_asyncio(work):
     return mk.asyncio_program(lambda _: asyncio.create_task(task()))
 
 
+@pytest.mark.usefixtures("expected_failures")
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", [native, with_asyncio])
 @pytest.mark.parametrize("end", ["killed", "failed"])
@@ -106,6 +107,7 @@ def test_each_kill_ends_the_transaction_of_a_connection_from_a_pool(sim, path, k
         process.restart()
 
 
+@pytest.mark.usefixtures("expected_failures")
 @pytest.mark.parametrize("kind", [native, with_asyncio])
 def test_on_exit_is_called_once_for_each_end(sim, kind):
     process, states = sim.process(kind(int)), []
@@ -169,6 +171,7 @@ def failing(error):
     return program
 
 
+@pytest.mark.usefixtures("expected_failures")
 @pytest.mark.parametrize(
     ("error", "starts"), [(ValueError(), 4), (mk.KafkaError(mk.ErrorCode.MESSAGE_TOO_LARGE), 31)]
 )
@@ -187,6 +190,7 @@ def test_a_supervisor_leaves_a_killed_process_to_the_story(sim):
     assert process.state == "killed"
 
 
+@pytest.mark.usefixtures("expected_failures")
 def test_a_fork_has_its_own_supervisor(sim):
     mk.supervise(sim, sim.process(failing(ValueError()), "a"))
     sim.run(10_000)

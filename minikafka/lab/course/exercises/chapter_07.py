@@ -51,7 +51,7 @@ def two_changes(sim: Simulator) -> str:
     assert changes, (
         "orders-0 has had one leader. Kill the broker with the crown, and let time pass."
     )
-    lost = Tally(sim.trace).lost_despite_response
+    lost = Tally(sim.trace).ever_lost
     assert not lost, f"{lost[-1][1]} acknowledged records are lost."
     assert len(changes) > 1, (
         f"one change, to {changes[0].node}. The next change needs a majority of controllers."

@@ -64,7 +64,7 @@ def unclean_loss(sim: Simulator) -> str:
             )
     assert was_alone, "the ISR always had a second replica with all acknowledged orders."
     tally = Tally(trace)
-    acknowledged, lost = total(tally.acknowledged), total(tally.lost_despite_response)
+    acknowledged, lost = total(tally.acknowledged), total(tally.ever_lost)
     assert lost or not trace.of("paused"), (
         "nothing is lost. A paused follower gets the answer to its last fetch when it wakes "
         "up, so wait before you send. Then a running follower must replace the leader."

@@ -93,6 +93,7 @@ def _forwarded(program: Any, is_refused: bool) -> list[Any]:
     for value in VALUES:
         till.send("orders", value)
     till.flush()
+    sim.expect(BaseException)
     errors = supervise(sim, sim.process(program, "copy"))
     sim.run(LIMIT_MS)
     if errors and not is_refused:

@@ -139,6 +139,7 @@ def shop(
         db.execute(f"CREATE TRIGGER noted AFTER INSERT ON bills BEGIN {action}; END")
         process = sim.process(asyncio_program(partial(service, db)), "billing")
         process.on_exit(roll_back)
+        sim._failures.is_judged = True  # the report lists the errors
         errors = supervise(sim, process)
         sim.run(1_000)
         for number, name in enumerate(NAMES):

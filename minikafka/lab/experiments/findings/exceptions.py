@@ -5,6 +5,9 @@
       it fails with a KafkaError, and stays down    a finding           a finding
       it fails with a KafkaError, and restarts      a finding           expected
       a thread, task, job or child dies unhandled   a finding           a finding
+      a callback raises                             a finding           a finding
+
+An exception that is expected (simulator/programs/failures.py) is never a finding.
 
 After a fault, a later kill or restart of the program excuses a KafkaError in a thread. It excuses
 any error of a task, a job or a child, because the program might still have asked for that result.
@@ -48,7 +51,8 @@ def crashes(sim: Simulator) -> Iterator[Harm]:
         deaths = [each for each in process._deaths if each.kind == "program"]
         is_down = process.error is not None and not process._is_recovering
         for death in deaths:
-            if not death.is_kafka_error or (is_down and death is deaths[-1]):
+            is_final = is_down and death is deaths[-1]
+            if not death.is_expected and (is_final or not death.is_kafka_error):
                 yield _harm(process, death)
 
 
@@ -74,7 +78,7 @@ def _is_asked_for(process: Process, death: Death) -> bool:
 
 
 def in_background(sim: Simulator) -> Iterator[Harm]:
-    """The last row of the table."""
+    """The last two rows of the table."""
     for process, death in unhandled(sim):
         ends = events_of(sim, process.name, "process_failed", "process_killed", "process_started")
         is_excusable = death.is_kafka_error or death.kind in ("task", "job", "child")
@@ -83,17 +87,12 @@ def in_background(sim: Simulator) -> Iterator[Harm]:
 
 
 def unhandled(sim: Simulator) -> Iterator[tuple[Process, Death]]:
-    """The errors that their programs have not handled. One after SIGTERM is no failure."""
+    """The errors that their programs have not handled, and that are not expected."""
     for process in sim.processes.values():
-        deaths = [it for it in process._deaths if it.kind != "fake module" and it.is_unhandled()]
-        if not deaths:
-            continue
+        deaths = [it for it in process._deaths if not it.is_expected and it.is_unhandled()]
         fatal = {repr(each) for each in deaths if each.kind == "program"}
-        changes = events_of(sim, process.name, "process_started", "process_stopping")
         for death in deaths:
-            *_, latest = (each.kind for each in changes if each.time <= death.time)
-            is_repeat = death.kind != "program" and repr(death) in fatal
-            if latest == "process_started" and not is_repeat:
+            if death.kind == "program" or repr(death) not in fatal:
                 yield process, death
 
 
@@ -140,10 +139,7 @@ def _first_rival(sim: Simulator) -> int:
 
 
 def _harm(process: Process, death: Death) -> Harm:
-    subject = f"the program {process.name}"
-    if death.kind != "program":
-        article = "the" if death.kind == "main thread" else "a"
-        subject = f"{article} {death.kind} of {subject}"
+    subject = death.subject(process.name)
     details = f"It fails at {death.line}." if death.line else ""
     return Harm(death.time / MS, "failed", f"{subject} fails with {death.summary}", details)
 
@@ -166,6 +162,7 @@ def reporting_failures(sim: Simulator) -> Iterator[None]:
 
     logger = logging.getLogger("minikafka.client")
     logger.addFilter(is_other)
+    sim._failures.is_judged = True
     try:
         yield
     except Exception as error:

@@ -181,8 +181,7 @@ def _deaths(sim: Simulator) -> Iterator[str]:
     """The first error that has ended a thread, or else the last of a task, a job or a child."""
     for name, process in sim.processes.items():
         threads = [each for each in process._deaths if each.kind == "thread"]
-        others = [each for each in process._deaths if each.kind != "fake module"]
-        others = [each for each in others if process._script or each.is_unhandled()]
+        others = [each for each in process._deaths if process._script or each.is_unhandled()]
         if events_of(sim, name, "process_failed"):
             others = []
         for death in threads[:1] or others[-1:]:

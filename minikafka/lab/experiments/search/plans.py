@@ -201,7 +201,7 @@ class _Player:
             process, now_ms = sim.processes[program], sim.now // MS
             passed = process._steps_in_this_ms - (earlier if now_ms == aim.from_ms else 0)
             self._acts.append(Act(now_ms, "kill", passed + step, program=program))
-            process.kill_at_step(step)
+            process._run.aim(step, stops=False)
 
         def on_event(_: int, event: Event) -> None:
             is_awaited = self._is_aiming and aim.awaits and aim.awaits(event)

@@ -52,7 +52,7 @@ def with_sigterm(plan: Plan, first: FinishedRun) -> FinishedRun | None:
     kill = first.aimed_act
     if not kill or kill.program not in plan.stoppable:
         return None
-    return plan.play([kill._replace(what="stop"), Act(plan.last_ms, "mend", program=kill.program)])
+    return plan.play([replace(kill, what="stop"), Act(plan.last_ms, "mend", program=kill.program)])
 
 
 def before_a_commit(plan: Plan, _: object) -> FinishedRun | None:

@@ -50,10 +50,11 @@ from minikafka.lab.experiments.search.three_partitions import THREE_PARTITIONS, 
 from minikafka.lab.experiments.tracebacks import with_short_traceback
 from minikafka.node import MS
 from minikafka.ruleset import RuleError, Rules, RuleSet
-from minikafka.simulator.account.totals import Tally
+from minikafka.simulator.account.totals import ACKS_0_NOTE, Tally
 from minikafka.simulator.hardware import Link, links_of
 from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.programs.process import closing_programs
+from minikafka.simulator.programs.real_sleep import SleepWatch
 from minikafka.simulator.replay.failover import require_outcome
 from minikafka.simulator.replay.fault_phrases import Act, parse_acts
 from minikafka.simulator.replay.stories import check_acts, play, with_settings
@@ -73,6 +74,7 @@ PATIENCE = 20
 VISIBLE = ("lost", "duplicated", "assertion", "stuck", "failed", *WORK)
 """The kinds of harm that a client can see. The other kinds name an invariant or an exception."""
 UNCAUGHT = "The rest of the story did not run. If faults may cause this error, catch it there."
+NOT_FLUSHED = "A producer still had records when its program ended. Flush it before the exit."
 MEANINGS = {
     "SingleLeader": "two nodes lead in the same epoch",
     "MonotonicEpoch": "a node returns to an earlier epoch",
@@ -169,7 +171,7 @@ class Trial:
             waits_ms = sum(act.wait_ms for act in self.acts)
             sim.call_later(self.limit_ms + waits_ms, partial(_give_up, sim))
         try:
-            with reporting_failures(sim):
+            with reporting_failures(sim), SleepWatch(sim, self.story):
                 self.story(sim, **self.settings)
         except RuleError:
             raise
@@ -191,8 +193,7 @@ class Trial:
         assert sim.trace is not None
         tally, error = Tally(sim.trace), raised[0]
         harms += [*crashes(sim), *harms_of_work(sim)]
-        for time, count in tally.lost_despite_response[:1]:
-            harms.append(Harm(time / MS, "lost", _records(count, "acknowledged record", "lost")))
+        harms += _losses(tally)
         for time, _, count in tally.repeats[:1]:
             harms.append(Harm(time / MS, "duplicated", _records(count, "record", "written twice")))
         if error is not None:
@@ -247,6 +248,14 @@ def _give_up(sim: Simulator, extensions: int = 0) -> None:
     if extensions >= waits:
         raise _Stuck
     sim.call_later(LONG_PATIENCE_MS, partial(_give_up, sim, extensions + 1))
+
+
+def _losses(tally: Tally) -> Iterator[Harm]:
+    for time, count in tally.ever_lost[:1]:
+        words = _records(count, "acknowledged record", "lost")
+        yield Harm(time / MS, "lost", words, ACKS_0_NOTE if tally.has_acks_0 else "")
+    for time, count in tally.left_behind[:1]:
+        yield Harm(time / MS, "lost", _records(count, "record", "lost"), NOT_FLUSHED)
 
 
 def _records(count: int, noun: str, fate: str) -> str:
@@ -377,11 +386,11 @@ def verify(
         verify(shop, acts=["3 s: kill broker-1"])
 
     Use it in a test to reproduce what `search` found. A story is a function that takes a simulator
-    and runs a scenario. Harm includes a lost acknowledged record, a duplicated record, a failed
-    assertion and an exception that ends the story. It does not include a lost record that was sent
-    with `acks=0`.
+    and runs a scenario. Harm includes a lost or duplicated record, a failed assertion, and an
+    exception that the story or one of its programs does not handle.
 
-    Raises ValueError if the story ends during a failover that may still lose acknowledged records.
+    Raises ValueError if an act cannot happen as it is written, or if the story ends during a
+    failover that may still lose acknowledged records.
 
     - `acts`: timed faults and repairs, such as `["3 s: kill broker-1"]`.
     - `seed`: the simulator's seed.
@@ -415,7 +424,7 @@ def _judge(trial: Trial, acts: Iterable[str | Act]) -> tuple[Finding, Simulator]
     sim, was_clear = rehearsal, harm is None
     if trial.acts:
         sim, harm, _ = trial.play()
-        check_acts(trial.acts, [rehearsal, sim])
+    check_acts(trial.acts, sim, rehearsal.now if harm else None)
     if harm:
         harm = check_libraries(replace(trial, acts=()), rehearsal, harm, was_clear)
     tried = f"Tried seed {trial.seed} with {len(trial.acts)} acts, and nothing else."
@@ -442,11 +451,10 @@ def search(
 
         print(search(shop, {"acks": 1}, seeds=20, workers=1))
 
-    A story is a function that takes a simulator and runs a scenario. Harm includes a lost
-    acknowledged record, a duplicated record, a failed assertion and an exception that ends the
-    story, even a `KafkaError`. It does not include a lost record that was sent with `acks=0`.
-    Returns a `Finding`, which is truthy if there was harm, and lists the seed and the faults that
-    caused it.
+    A story is a function that takes a simulator and runs a scenario. Harm includes a lost or
+    duplicated record, a failed assertion, and an exception that the story or one of its programs
+    does not handle. Returns a `Finding`, which is truthy if there was harm, and lists the seed and
+    the faults that caused it.
 
     - `story`: the function to run, which is called as `story(sim, **settings)`.
     - `settings`: keyword arguments for the story.
@@ -485,6 +493,8 @@ def _search(
 ) -> Finding:
     """`sim` and `harm` are those of the run without faults."""
     best = Finding(trial, harm)
+    if harm is None:
+        check_acts((), sim)
     if harm is not None and harm.kind in VISIBLE:
         return Finding(trial, check_libraries(trial, sim, harm, was_clear=False))
     stoppable = tuple(it.name for it in sim.processes.values() if it._script and it._had_handler)
@@ -550,13 +560,15 @@ def _shrunk(trial: Trial, harm: Harm) -> Finding:
     @cache  # shrinking may try a schedule again
     @collecting_rarely()
     @closing_programs()
-    def harm_of(acts: tuple[Act, ...]) -> Harm | None:
-        return replace(trial, acts=acts).play()[1]
+    def play_with(acts: tuple[Act, ...]) -> tuple[Harm | None, set[object]]:
+        """The harm, and the acts that have missed."""
+        sim, found, _ = replace(trial, acts=acts).play()
+        return found, {*sim._missed_acts}
 
     def still_harms(acts: Sequence[Act]) -> bool:
         if unrepaired(acts) - unrepaired(before):  # even a correct program would miss its work
             return False
-        found = harm_of(tuple(acts))
+        found, _ = play_with(tuple(acts))
         return found is not None and found.kind == harm.kind
 
     before = [act for act in trial.acts if act.at_ms <= harm.at_ms]
@@ -566,6 +578,8 @@ def _shrunk(trial: Trial, harm: Harm) -> Finding:
         if any(act.step for act in before) and still_harms(on_programs):
             before = on_programs  # if there are two causes, the aimed kill names a line
         before = shrink(before, still_harms)
+    repeated, missed = play_with.__wrapped__(tuple(before))
+    before = [act for act in before if act not in missed]  # `verify` would refuse those
     trial = replace(trial, acts=tuple(before))
     if [act.what for act in before] == ["wait"] and not trial.rules:
         raise ValueError(
@@ -573,8 +587,8 @@ def _shrunk(trial: Trial, harm: Harm) -> Finding:
             f"if the search lets {before[0].wait_ms} ms pass near its end ({harm.words}). Make the "
             "story at least that much longer, or let its checks tolerate the wait"
         )
-    if found := Finding(trial, harm_of.__wrapped__(trial.acts)):  # the harm must repeat
-        return found
+    if repeated:
+        return Finding(trial, repeated)
     raise ValueError(
         f"seed {trial.seed} did harm only once ({harm.words}); a story and its rules must keep no "
         "state between runs, take random numbers from sim.random_for, and loop over no set"

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from minikafka.engine.broker.member import Member
-from minikafka.lab.experiments.findings.traffic import events_of, has_records, is_commit, is_write
+from minikafka.lab.experiments.findings.traffic import events_of, has_records, is_commit
 from minikafka.lab.experiments.findings.verdicts import Harm, failed_stops, lateness
 from minikafka.lab.experiments.search.plans import FinishedRun, Plan
 from minikafka.lab.experiments.search.program_faults import (
@@ -20,7 +20,6 @@ from minikafka.lab.experiments.search.program_faults import (
     Strike,
 )
 from minikafka.lab.experiments.search.three_partitions import fed_ends
-from minikafka.simulator.account.totals import Tally
 from minikafka.simulator.programs.source_lines import Line
 from minikafka.simulator.replay.fault_phrases import FOR_MESSAGES, WORDS, Act
 from minikafka.simulator.simulator import Simulator
@@ -164,15 +163,8 @@ def _blind_spots(sim: Simulator) -> Iterator[str]:
     assert sim.trace is not None
     if not sim.trace.of("batch_acknowledged"):
         yield "The story has no acknowledged record, so it cannot lose one."
-    if Tally(sim.trace).has_acks_0:
-        yield "Records with acks=0 may be lost. Nothing is promised, so that is no harm."
     for name in sim.processes:
         own = events_of(sim, name, "sent", "delivered")
-        if any(map(is_write, own)) and not sim.trace.of("work_counted"):
-            yield (
-                f"Only the acknowledged records of {name} count, so a missing flush is not found. "
-                "To find it, end the story with count_work(sim, values, topic)."
-            )
         arrivals = [each.time for each in own if has_records(each)]
         if arrivals and not any(is_commit(each) and each.time < arrivals[-1] for each in own):
             yield (

@@ -14,7 +14,8 @@ of the fault's cost. And if a producer sends most of its records at once, there 
 
 A record that is never acknowledged always counts, or a setting would look faster for giving up. If
 it has failed, or is lost with `acks=0`, its latency is infinite. If it still waits, it counts with
-its wait so far.
+its wait so far, because every busy run ends with some records on their way. But once it has waited
+much longer than any finished record, the run shows nothing about its end, so it is infinite too.
 
 `records_per_s` begins when the producer has its metadata and its id. It leaves out the records from
 before that, unless they are the majority, as in a burst. It never leaves out time after a fault.
@@ -26,6 +27,7 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from copy import copy
 from math import ceil, inf
+from operator import itemgetter
 from statistics import mean
 from typing import Any
 
@@ -37,13 +39,14 @@ from minikafka.lab.experiments.sweep.consumer_columns import Readers
 from minikafka.node import MS, NEVER, Request
 from minikafka.simulator.account import Account, account_of
 from minikafka.simulator.account.fates import fate_of
-from minikafka.simulator.account.outages import Outages, quorum_outages, seconds_in
+from minikafka.simulator.account.history import cluster_of
+from minikafka.simulator.account.outages import Outages, seconds_in, seconds_without_quorum
 from minikafka.simulator.account.sends import Attempt, Send, Write
 from minikafka.simulator.account.totals import ACKS_0_NOTE, Tally, total
 from minikafka.simulator.machine import SimulatedHost
 from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.simulator import Simulator
-from minikafka.trace import Event
+from minikafka.trace import Event, Trace
 
 Row = dict[str, Any]
 
@@ -54,7 +57,7 @@ MEASURES = {
     "p50_ms": "median latency, ms",
     "p95_ms": "95th percentile of the latency, ms",
     "p99_ms": "99th percentile of the latency, ms",
-    "lost": "acknowledged records lost",
+    "lost": "records lost",
     "duplicated": "records written twice",
     "unavailable_s": "seconds without a partition's leader",
 }
@@ -84,6 +87,7 @@ TITLES = {
     "no_reader_s": "longest time without a reader, s",
     "unpolled": "acknowledged records not polled",
     "read_again": "records read again",
+    "rebalances": "rebalances of the groups",
 }
 """All columns. A setting or a story's own column may take one of the names that are added here."""
 FAILURE = "program_failure"
@@ -98,6 +102,11 @@ WITHOUT_START = (
 WITH_START = (
     "In a run whose producer began after a fault, or sent most of its records before its first "
     "acknowledgement, the percentiles include the producer's start."
+)
+GAPS = "unavailable_s", "no_quorum_s", "no_reader_s"
+OPEN_NOTE = (
+    "A gap that was still open at the end of its run counts as inf. If it would end, let the story "
+    "run until then."
 )
 RESTART_NOTE = "In some runs, a program failed with a KafkaError, and was restarted."
 UNFINISHED_NOTE = (
@@ -116,7 +125,10 @@ NESTED = (
     "would be wrong; write such clients as programs (sim.process)"
 )
 NESTED_MS = 200
-"""Below this, the overlap is usually only a first send that waits for metadata."""
+LOOKUP_MS = 1_000
+"""The first send to a new topic waits about 100 ms for its metadata, as a part of its start."""
+UNKNOWN_FACTOR = 2
+"""A wait so far counts up to this many times the longest finished one."""
 MANY = 0.05
 """A note names a share of late arrivals above this. Most runs have a few."""
 OTHER_PRODUCERS_NOTE = (
@@ -124,8 +136,8 @@ OTHER_PRODUCERS_NOTE = (
     "of kafka-python begins only then."
 )
 OTHER_CONSUMERS_NOTE = (
-    "Except for fetches, the consumers' columns cover only mk.Producer and mk.Consumer, and two "
-    "groups must not share a client_id."
+    "Except for fetches and rebalances, the consumers' columns cover only mk.Producer and "
+    "mk.Consumer, and two groups must not share a client_id."
 )
 WITHOUT_JOIN = (
     "Where a group has joined early and before any fault, the poll times leave out the records "
@@ -135,8 +147,13 @@ WITH_JOIN = (
     "Where a group began with a backlog, or has joined after a fault or after most sends, the poll "
     "times include the records that were sent until then."
 )
-DEFINITIONS = WITHOUT_START, WITH_START, WITHOUT_JOIN, WITH_JOIN
-"""These notes only say how our columns are counted, so they do not concern a story's own."""
+POLLS = "poll_p50_ms", "poll_p99_ms"
+DEFINITIONS = {
+    **dict.fromkeys([WITHOUT_START, WITH_START], ("p50_ms", "p95_ms", "p99_ms", *POLLS)),
+    **dict.fromkeys([WITHOUT_JOIN, WITH_JOIN], (*POLLS, "peak_lag")),
+    OPEN_NOTE: GAPS,
+}
+"""These notes only say how some columns are counted, so a figure of others leaves them out."""
 
 
 class Meter:
@@ -162,18 +179,31 @@ class Meter:
 
     def read(self, acts: Sequence[Act] = ()) -> Row:
         """Raises ValueError if the run cannot be measured."""
-        if self._sim._nested_us > NESTED_MS * MS:
-            raise ValueError(NESTED)
         account = account_of(self._trace)
         self._records = account.writes.sends
+        if self._held_up_us() > NESTED_MS * MS:
+            raise ValueError(NESTED)
         first_fault = min((each.time for each in self._trace.of(*FAULTS)), default=NEVER)
         row = self._producing(account, first_fault) | self._arriving()
         row |= self._consuming(account, first_fault) | self._working()
+        self._note(OPEN_NOTE, inf in map(row.get, GAPS))
         self.notes.update(failed_stops(self._sim))
         if failure := self._failure(acts):
             return row | {FAILURE: failure}
         self._note(RESTART_NOTE, self._trace.of("process_failed"))
         return row
+
+    def _held_up_us(self) -> int:
+        """How long blocking calls have kept others from returning, apart from finding a topic."""
+        lookups = {
+            (it.producer, it.blocked_us) for it in self._records if it.blocked_by == "metadata"
+        }
+        total_us = covered = 0
+        for client, began, ended in sorted(self._sim._nested, key=itemgetter(1)):
+            if (client, began) not in lookups or ended - began > LOOKUP_MS * MS:
+                total_us += max(0, ended - max(began, covered))
+                covered = max(covered, ended)
+        return total_us
 
     def _failure(self, acts: Sequence[Act]) -> str:
         """How a program has failed, or has missed work without any fault. Empty if none has."""
@@ -195,10 +225,12 @@ class Meter:
         row["records_per_s"] = self._rate(account, first_fault)
         times = self._latencies(account, first_fault)
         row |= {f"p{percent}_ms": _percentile_ms(times, percent) for percent in (50, 95, 99)}
-        row["lost"] = total(tally.lost)
+        row["lost"] = total(tally.lost) + total(tally.left_behind)
         row["duplicated"] = total(tally.duplicates)
-        row["unavailable_s"] = seconds_in(Outages(account.history).intervals)
-        row["no_quorum_s"] = seconds_in(quorum_outages(account.history))
+        clients = {send.producer for send in account.writes.made}
+        outages = Outages(account.history, clients | {*self._fetchers(account)})
+        row["unavailable_s"] = inf if outages.is_open else seconds_in(outages.intervals)
+        row["no_quorum_s"] = seconds_without_quorum(account.history)
         row |= _batching(writes)
         failed = sum(write.count for write in writes if write.outcome == "failed")
         failed += sum(bool(send.error) for send in self._records)
@@ -228,11 +260,12 @@ class Meter:
             self.notes.add(WITH_START if start is None else WITHOUT_START)
             self._starts.update(start or ())
             times += [ends[send] - self._began(send) for send in ends if send not in self._starts]
+        waits = [*self._missed_waits()]
         for send in self._records:
             outcome = _outcome_of(send.write) if send.write else fate_of(send, account.last)
             if outcome != "acknowledged":
-                times.append(self._wait_of(send, outcome))
-        return [*times, *self._missed_waits()]
+                waits.append(self._wait_of(send, outcome))
+        return times + _unfinished(waits, times)
 
     def _wait_of(self, send: Send, fate: str | None) -> float:
         """The latency of a record that has not reached its goal by the end of the run."""
@@ -283,9 +316,13 @@ class Meter:
         self._note(LATE_NOTE, any(each.late_calls > MANY * each.calls for each in arrivals))
         return {"late_arrivals": late, "missed_arrivals": missed} if arrivals else {}
 
-    def _consuming(self, account: Account, first_fault: int) -> Row:
+    def _fetchers(self, account: Account) -> list[str]:
+        """The sender of each consumer's fetch."""
         ignored = {host.name for host in self._sim._servers_by_address.values()} | self._auditors
-        fetchers = [each.node for each in _requests(account, "Fetch") if each.node not in ignored]
+        return [each.node for each in _requests(account, "Fetch") if each.node not in ignored]
+
+    def _consuming(self, account: Account, first_fault: int) -> Row:
+        fetchers = self._fetchers(account)
         groups = self._readers.read(account)
         if not (groups or fetchers):
             return {}
@@ -294,11 +331,12 @@ class Meter:
         self._note(OTHER_CONSUMERS_NOTE, has_others or {*fetchers} - members)
         first_send = min(map(self._began, self._records), default=0)
         times: list[float] = []
+        waits: list[float] = []
         gaps, peaks = [], []
         for group in groups:
             lags = group.lags(account.history)
             peaks.append(max(lags))
-            times += [self._wait_of(*each) for each in group.awaited(account)]
+            waits += [self._wait_of(*each) for each in group.awaited(account)]
             if group.started is not None:
                 start = self._start_of(group.polled, group.started, first_fault)
                 if group.had_backlog:
@@ -307,8 +345,9 @@ class Meter:
                 self._note(WITHOUT_JOIN, start)
                 counted = group.polled.keys() - self._starts - (start or set())
                 times += [group.polled[each] - self._began(each) for each in counted]
-                gaps.append(group.longest_gap(first_send, self._sim.now, lags[-1]) / 1e6)
-        times += self._missed_waits() if times else ()
+                gaps.append(group.longest_gap(first_send, lags[-1]) / 1e6)
+        waits += self._missed_waits() if times or waits else ()
+        times += _unfinished(waits, times)
         row: Row = {f"poll_p{percent}_ms": _percentile_ms(times, percent) for percent in (50, 99)}
         row["fetches"] = len(fetchers)
         row["peak_lag"] = max(peaks, default=None)
@@ -316,6 +355,7 @@ class Meter:
         unpolled = [group.count_unpolled(self._records) for group in groups]
         row["unpolled"] = None if has_others else max(unpolled, default=None)
         row["read_again"] = sum(group.count_repeats() for group in groups) if groups else None
+        row["rebalances"] = _count_rebalances(self._trace, first_send)
         return row
 
     def _working(self) -> Row:
@@ -334,6 +374,25 @@ class Meter:
     def _note(self, note: str, applies: object) -> None:
         if applies:
             self.notes.add(note)
+
+
+def _unfinished(waits: list[float], finished: list[float]) -> list[float]:
+    limit = UNKNOWN_FACTOR * max(finished, default=0)
+    return [wait if wait <= limit else inf for wait in waits]
+
+
+def _count_rebalances(trace: Trace, since: int) -> int:
+    """The new assignments of all groups after a time, apart from the first one of each group.
+
+    With the classic protocol, each is a generation. With KIP-848, it is an assignment epoch.
+    """
+    groups = set()
+    count = 0
+    for time, node, _, _, what in trace.of("assigned"):
+        group = cluster_of(node), what["group"]
+        count += group in groups and time > since and what["members"] > 0
+        groups.add(group)
+    return count
 
 
 def _requests(account: Account, *apis: str) -> list[Event]:

@@ -24,6 +24,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator
 from functools import partial
 from itertools import accumulate, islice
+from math import inf
 from typing import Any
 
 from minikafka.engine.consumer.member import State
@@ -101,15 +102,14 @@ class Group:
         )
         return first > max(offsets_of(send, account.last), default=0)
 
-    def longest_gap(self, first_send: int, now: int, last_lag: int) -> int:
-        """The longest time that a partition has had no reader.
+    def longest_gap(self, first_send: int, last_lag: int) -> float:
+        """The longest time that a partition has had no reader, or inf if one still has none.
 
         If the group has read everything and ended, the time after its end does not count.
         """
-        gaps = [*self._gaps]
-        if last_lag or any(host.alive for host in self.hosts):
-            gaps += [(since, now) for since in self._unread_since.values()]
-        return max([0, *(until - max(since, first_send) for since, until in gaps)])
+        if self._unread_since and (last_lag or any(host.alive for host in self.hosts)):
+            return inf
+        return max([0, *(until - max(since, first_send) for since, until in self._gaps)])
 
     def lags(self, history: History) -> list[int]:
         """The sum of the lags of its partitions, after each change."""

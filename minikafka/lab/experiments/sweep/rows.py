@@ -133,8 +133,7 @@ class Rows(list[Row]):
         If a program failed, the title says so and a cross marks each affected run.
 
         The notes from the printed table appear below the chart, and are included in its
-        `layout.height`. If you plot only columns that your story returned, the notes that define
-        the built-in columns are omitted.
+        `layout.height`. Notes that only define other columns are omitted.
         """
         with needs("a chart", "lab"):
             from minikafka.viz.render.plots import marker_of, runs_box, runs_chart, runs_layout
@@ -181,9 +180,9 @@ class Rows(list[Row]):
             layout |= self._alarming_title(layout)
             layout["scattermode"] = "overlay" if against else "group"
             layout["scattergap"] = 0.3  # as between boxes
-        draws_ours = of in self.titles or against in self.titles
+        ours = {of, against} & self.titles.keys()
         notes = [*filter(None, self._failures()), *self._damage([of, against])]
-        notes += [note for note in self.notes if draws_ours or note not in DEFINITIONS]
+        notes += [it for it in self.notes if it not in DEFINITIONS or ours & {*DEFINITIONS[it]}]
         if notes:
             is_category = layout["xaxis"].get("type") == "category"
             labels = {str(row[first]) for row in self if is_category}
@@ -266,7 +265,11 @@ def _infinity(axis: str, at: float) -> Row:
     """The line across a figure on which the infinite values of one axis lie."""
     other = "x" if axis == "y" else "y"
     line = {"type": "line", "line": {"color": LIGHT["lost"], "dash": "dot", "width": 1}}
-    label = {"text": "∞ (never)", "textposition": "start", "font": {"color": LIGHT["lost"]}}
+    label = {
+        "text": "∞ (not by the end)",
+        "textposition": "start",
+        "font": {"color": LIGHT["lost"]},
+    }
     ends = {f"{axis}0": at, f"{axis}1": at, f"{other}0": 0, f"{other}1": 1, f"{other}ref": "paper"}
     return {**line, "label": label, **ends}
 

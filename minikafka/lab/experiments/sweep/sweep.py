@@ -28,6 +28,7 @@ from minikafka.lab.experiments.tracebacks import with_short_traceback
 from minikafka.ruleset import Rules
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.programs.process import closing_programs
+from minikafka.simulator.programs.real_sleep import SleepWatch
 from minikafka.simulator.replay.failover import require_outcome
 from minikafka.simulator.replay.fault_phrases import Act, parse_acts
 from minikafka.simulator.replay.stories import check_acts, play
@@ -86,12 +87,14 @@ def sweep(
     - `p50_ms`, `p95_ms`, `p99_ms`: latency percentiles, from `send` to the acknowledgement. With
       `sim.arrivals`, latency is measured from the scheduled arrival. A record that failed, or whose
       producer died, counts as `math.inf`. A record or an arrival that is still waiting counts with
-      its wait so far. Acknowledged records from a producer's startup are normally excluded.
+      its wait so far, or as `math.inf` if that is over twice the longest latency of the run.
+      Acknowledged records from a producer's startup are normally excluded.
     - `lost`, `duplicated`: the number of lost records, and the number of extra copies of duplicated
       records. In `sim.records()`, their `fate` is "lost" and "written twice".
-    - `unavailable_s`: the time during which a partition's leader was down, paused or isolated, or
-      had restarted and was not elected again yet. It does not include time when the leader had too
-      few in-sync replicas.
+    - `unavailable_s`: the time during which a partition's leader was down, paused, cut off from its
+      followers or from all producers and consumers, or had restarted and was not elected again yet.
+      It does not include time when the leader had too few in-sync replicas. This column,
+      `no_quorum_s` and `no_reader_s` are `math.inf` if the gap is still open when the story ends.
     - `no_quorum_s`: the time during which the controllers could commit nothing, because they had no
       running leader that reached a majority of them. The first election does not count. In this
       column and in `unavailable_s`, a leader counts as working however slow it is.
@@ -111,11 +114,12 @@ def sweep(
     An error in a run ends the sweep. Its traceback shows the lines of your own code, and a note
     names the run's settings and seed.
 
-    A story with consumers has seven more columns:
+    A story with consumers has eight more columns:
 
     - `poll_p50_ms`, `poll_p99_ms`: percentiles of the time from `send` to the first `poll` that
       returns the record, across all groups. A record that no `poll` returned counts as `math.inf`
-      if it failed or was lost, not at all if it was aborted, and otherwise with its wait so far.
+      if it failed or was lost, not at all if it was aborted, and otherwise like a waiting record
+      above.
     - `fetches`: the number of fetch requests from all consumers.
     - `peak_lag`: the highest lag of any group, summed over its partitions. Lag is measured from the
       consumer's position, not from the committed offset. Give a group seven seconds to start before
@@ -126,6 +130,10 @@ def sweep(
       most. These records are still waiting, or were skipped, aborted or lost.
     - `read_again`: how often a `poll` returned a record that its group had already received, summed
       over all groups. A record that a group reads three times counts twice.
+    - `rebalances`: how often a group got a new assignment after the first `send`, summed over all
+      groups. A group's first assignment does not count. With the classic protocol, each generation
+      counts, so a cooperative rebalance with two rounds counts twice. With
+      `group_protocol="consumer"`, each assignment epoch counts.
 
     Every consumer is measured, even one that you use only to check the result. Use `count_work` for
     such checks instead.
@@ -136,15 +144,15 @@ def sweep(
       In a delayed callback, `sim.now` (in µs) and the record's timestamp are later than the
       scheduled arrival, so use the latency columns rather than your own timing.
     - While one call is blocking, an earlier blocking call, such as the story's own `poll`, cannot
-      return. If that adds up to more than 200 ms, the sweep raises ValueError. Write such clients
-      as programs.
+      return. If that adds up to more than 200 ms, apart from the lookups of new topics, the sweep
+      raises ValueError. Write such clients as programs.
     - A program's record is timed from its `send`. If the record first waited in your own queue, you
       need to measure that wait yourself.
 
     A sweep observes aiokafka and kafka-python only through their requests. It counts a record once
     its request is sent, and `failed` and `waiting` are None. For kafka-python, latency is also
-    measured from that point. For these two clients and the `minikafka.tiny` consumer, `fetches` is
-    the only consumer column that is measured.
+    measured from that point. For these two clients and the `minikafka.tiny` consumer, the only
+    consumer columns that are measured are `fetches` and `rebalances`.
     """
     combinations = _combinations_of(settings)
     trial = replace(Trial.of(story, combinations[0], rules, 0, network), acts=parse_acts(acts))
@@ -215,12 +223,12 @@ def _measure(trial: Trial, combinations: Sequence[Row], run: tuple[int, int]) ->
 
     def timed(sim: Simulator) -> None:
         meters.append(Meter(sim))
-        with reporting_failures(sim):
+        with reporting_failures(sim), SleepWatch(sim, trial.story):
             own.update(_own_columns(trial.story(sim, **settings), settings))
 
     try:
         sim = play(timed, seed, trial.acts, rules=trial.rules, network=trial.network)
-        check_acts(trial.acts, [sim])
+        check_acts(trial.acts, sim)
         if not sim.cluster_hosts():
             raise ValueError("a story must start its brokers on the simulator that it is given")
         require_outcome(sim)

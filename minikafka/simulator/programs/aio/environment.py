@@ -38,6 +38,7 @@ from minikafka.simulator.programs.aio.loop import Loop
 from minikafka.simulator.programs.aio.patches import Patch, Patches
 from minikafka.simulator.programs.aio.state import FAKE, ProgramState
 from minikafka.simulator.programs.aio.watchdog import is_in_debugger, watching
+from minikafka.simulator.programs.deaths import is_kafka_error
 from minikafka.simulator.programs.process import muted
 from minikafka.support.extras import needs
 from minikafka.support.origins import users_modules
@@ -184,6 +185,31 @@ def _append(
     return appended
 
 
+async def _add_message(
+    real: Any, program: ProgramState, buffer: Any, place: Any, *given: Any, **named: Any
+) -> Any:
+    """aiokafka takes a record. In a transaction, only the commit promises anything."""
+    future = await real(buffer, place, *given, **named)
+    if not getattr(buffer._txn_manager, "transactional_id", None):
+        program.note_buffered(place, [*given[:2]], lambda: future.done() and not future.cancelled())
+    return future
+
+
+def _accumulate(
+    real: Any, program: ProgramState, buffer: Any, place: Any, *given: Any, **named: Any
+) -> Any:
+    """The same for kafka-python, which fails its records itself if it has to close by force."""
+    result = real(buffer, place, *given, **named)
+    manager = buffer.config.get("transaction_manager")
+    if (future := result[0]) is not None and not getattr(manager, "transactional_id", None):
+        program.note_buffered(
+            place,
+            [*given[1:3]],
+            lambda: future.is_done and "forcefully" not in str(future.exception),
+        )
+    return result
+
+
 def _check_times(
     real: Any, _: ProgramState, consumer: Any, timestamps: Any, *rest: Any, **named: Any
 ) -> Any:
@@ -213,10 +239,25 @@ def _as_declared(real: Any, broker: Any) -> list[Any]:
     return sorted(real.fget(broker), key=lambda it: places.get(it, len(places)))
 
 
+def _log_exception(
+    real: Any, program: ProgramState, logger: logging.Logger, *given: Any, **named: Any
+) -> None:
+    """A client catches the exception of a callback or a rebalance listener, and only logs it.
+
+    It is entitled to handle its own errors, such as that of a commit during a rebalance.
+    """
+    error, package = sys.exception(), logger.name.partition(".")[0]
+    if error and package in ("kafka", "aiokafka") and not is_kafka_error(error):
+        program.note_death("callback", error)
+    real(logger, *given, **named | {"stacklevel": named.get("stacklevel", 1) + 2})
+
+
 def _library_changes() -> Iterator[Patch]:
     modules = sys.modules
     start = _in_turn(threading.Thread.start, lambda program, _: program.refuse(*THREAD))
     yield threading.Thread, "start", start
+    log = logging.Logger.exception
+    yield logging.Logger, "exception", _in_turn(log, partial(_log_exception, log))
     yield asyncio, "as_completed", _in_turn(asyncio.as_completed, _in_order)
     if set_policy := vars(asyncio).get("set_event_loop_policy"):  # it would outlive the program
         yield asyncio, "set_event_loop_policy", _in_turn(set_policy, lambda program, policy: None)
@@ -236,9 +277,14 @@ def _library_changes() -> Iterator[Patch]:
             real, lambda program, *given, **named: _append(program, real, *given, **named)
         )
         yield module.BatchBuilder, "append", append
+        add = module.MessageAccumulator.add_message
+        yield module.MessageAccumulator, "add_message", _in_turn(add, partial(_add_message, add))
         kind = modules["aiokafka"].AIOKafkaProducer
         yield kind, "send", _in_turn(kind.send, partial(_send, kind.send))
         yield logging.getLogger("aiokafka"), "handlers", _quiet(logging.getLogger("aiokafka"))
+    if module := modules.get("kafka.producer.record_accumulator"):
+        add = module.RecordAccumulator.append
+        yield module.RecordAccumulator, "append", _in_turn(add, partial(_accumulate, add))
     for package, name in ("kafka", "KafkaConsumer"), ("aiokafka", "AIOKafkaConsumer"):
         if kind := getattr(modules.get(package), name, None):
             look_up = kind.offsets_for_times

@@ -272,6 +272,8 @@ class Loop(asyncio.AbstractEventLoop):
         if self.program.run is None:  # the garbage collector reports this between two turns
             return
         if self._exception_handler is None:
+            if "handle" in context and "exception" in context:
+                self.program.note_death("callback", context["exception"])
             self.default_exception_handler(context)
         else:
             self._exception_handler(self, context)

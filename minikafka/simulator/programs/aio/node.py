@@ -111,6 +111,12 @@ class AsyncioNode(Node):
         self._loop.sockets.outgoing.clear()
         return requests
 
+    def report_abandoned(self) -> None:
+        """The program has ended normally, so nobody will send what its producers still have."""
+        buffered = self._loop.program.buffered
+        if records := [each.record for each in buffered if not each.has_outcome()]:
+            self.add_report("abandoned", records=records)
+
     def _frames_of(self, pipe: Pipe) -> ServerConnection:
         if pipe not in self._frames:
             channel = Channel(self.name, pipe.address)

@@ -20,7 +20,7 @@ from collections import deque
 from collections.abc import Callable
 from itertools import count
 from random import Random
-from typing import Any, NoReturn
+from typing import Any, NamedTuple, NoReturn
 from weakref import WeakSet, ref
 
 from minikafka.simulator.programs.deaths import Death, is_in_users_code
@@ -32,6 +32,13 @@ FAKE = "replace other services with objects in memory"
 
 class NotSimulated(RuntimeError):
     """The program has tried to leave the simulator. That ends it, even if it catches this."""
+
+
+class Buffered(NamedTuple):
+    """A record that kafka-python or aiokafka has taken."""
+
+    record: tuple[str, int, bytes | None, bytes | None]  # its topic, partition, key and value
+    has_outcome: Callable[[], bool]
 
 
 class ProgramState:
@@ -57,11 +64,13 @@ class ProgramState:
         self.signal_handlers: dict[int, Any] = {}
 
         # What a search or a sweep reports.
-        self.deaths: list[Death] = []  # the errors that have ended a task, a thread or a job
+        self.deaths: list[Death] = []  # the errors that have ended a task, a thread or the like
         self.has_threads = False  # whether it has given work to an executor
         self.fetch_count = 0  # of the responses that have brought records
         self.sends: dict[object, deque[int]] = {}
         """When aiokafka got each record that has not been sent yet, by the record's contents."""
+        self.buffered: deque[Buffered] = deque()
+        """The records that its producers have taken. Those with an outcome leave in order."""
 
         # Only a script sets these (scripts/main.py).
         self.sleep: Callable[[float], None] | None = None  # suspends only the calling thread
@@ -95,11 +104,20 @@ class ProgramState:
         self.fail(error)
         raise error
 
+    def note_buffered(self, place: Any, parts: list[Any], has_outcome: Callable[[], bool]) -> None:
+        """Remember a record until it has an outcome. `parts` are its key and its value."""
+        while self.buffered and self.buffered[0].has_outcome():
+            self.buffered.popleft()
+        key, value = (None if each is None else bytes(each) for each in parts)
+        self.buffered.append(Buffered((place.topic, place.partition, key, value), has_outcome))
+
     def note_death(self, kind: str, error: BaseException, future: Any = None) -> Death:
         """Remember an error in the user's code. `future` is the one that holds it."""
         death = Death(self.now, kind, error)
         if not self.has_ended and is_in_users_code(error):
             self.deaths.append(death)
+            if self.run is not None:
+                self.run.note_failure(error, death)
         if future is not None:
             watch_retrieval(death, future)
         return death
@@ -108,7 +126,7 @@ class ProgramState:
         """The script has received this error from its task or job, and has handled it."""
         for death in self.deaths[-1:]:
             if death.kind in ("task", "job") and death.summary == summary(error):
-                self.deaths.pop()
+                self.deaths.pop().is_unhandled = lambda: False
 
 
 def watch_retrieval(death: Death, future: Any) -> None:

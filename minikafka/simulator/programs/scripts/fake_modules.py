@@ -97,10 +97,7 @@ class StandIns:
         try:
             return function(*arguments, **named)
         except BaseException as error:
-            is_from_pytest = is_pytest_failure(error)
-            if (me := current_strand()) and (is_from_pytest or isinstance(error, AssertionError)):
-                me.threads.program.note_death("fake module", error)
-            if is_from_pytest:
+            if is_pytest_failure(error):
                 raise AssertionError(str(error)) from None
             raise
 

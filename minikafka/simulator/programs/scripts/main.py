@@ -97,7 +97,9 @@ def _shut_down(threads: Threads, around: Surroundings) -> None:
     while around.exit_calls:
         try:
             around.exit_calls.pop().run()
-        except ERRORS:
+        except ERRORS as error:
+            if isinstance(error, Exception):
+                threads.program.note_death("callback", error)
             traceback.print_exc()
     threads.files.flush()
 

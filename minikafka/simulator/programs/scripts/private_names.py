@@ -24,6 +24,8 @@ PRIVATE_NAMES = {
     "threading": "_allocate_lock _time Thread._ident Thread._target",
     "weakref": "finalize._registry",
     "aiokafka": "producer.message_accumulator.BatchBuilder.append",
+    "aiokafka.producer.message_accumulator": "MessageAccumulator._txn_manager",
+    "kafka.producer.record_accumulator": "RecordAccumulator.append RecordAccumulator.config",
     "kafka": "producer.kafka.PRODUCER_CLIENT_ID_SEQUENCE producer.kafka.AtomicInteger",
     "kafka.producer": "KafkaProducer._closed",
     "kafka.net.selector": "Task NetworkSelector._closed NetworkSelector._pending_tasks",  # 3.0

@@ -108,6 +108,7 @@ class Forks:
     def play(self, acts: Acts, at_ms: int | None = None) -> Simulator:
         """Play to the end, or to `at_ms`. The acts must be sorted by time."""
         world, done = self._start(acts, at_ms)
+        world._failures.is_judged = True  # the picture shows a failure
         decisions = [] if done is None else self.decisions[acts[:done]][: world.decision_count]
         self._witness.trace, self._witness.decisions = world.trace, decisions
         for rank, act in list(enumerate(acts))[done or 0 :]:
@@ -118,7 +119,8 @@ class Forks:
         interval = CHECKPOINT_EVENTS
         with suppress(Reached), _without_tracebacks():
             if done is None and callable(self._source):
-                _open(self._source, world)
+                with world._watching_sleep(self._source):
+                    _open(self._source, world)
             while self._advance(world, interval):
                 is_after_acts = not acts or world.now > acts[-1].at_ms * MS
                 if at_ms is None and is_after_acts and not world.processes:
@@ -133,7 +135,7 @@ class Forks:
             self.checkpoints[acts], self.decisions[acts] = checkpoints, decisions
         self._witness.trace = None
         world.is_finished = True  # the reader may use the simulator from here on
-        world._must_repeat = False
+        world._must_repeat = world._failures.is_judged = False
         return world
 
     def _start(self, acts: Acts, at_ms: int | None) -> tuple[_World, int | None]:

@@ -19,7 +19,7 @@ from typing import Any, NamedTuple
 import traitlets
 
 from minikafka.simulator.replay.fault_phrases import FOR_MESSAGES, Act, parse_acts
-from minikafka.simulator.replay.stories import check_acts
+from minikafka.simulator.replay.stories import check_acts, mismatch, refusal
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.garbage import collecting_rarely
 from minikafka.viz.instruments.theatre.decisions import Decision
@@ -123,6 +123,8 @@ class Stage(Instrument):
             if (path := chosen[:count]) not in runs:
                 self._check(path[-1], runs[path[:-1]])
                 runs[path] = Fork.played(self._sides, path)
+                if all(path[-1] in sim._missed_acts for sim in runs[path].sims):
+                    check_acts(path[-1:], runs[path].sims[0])
         while len(runs) > max(MAX_FORKS, len(chosen) + 1):
             needed = {chosen, *(each[:-1] for each in runs)}
             del runs[removed := next(each for each in runs if each not in needed)]
@@ -165,7 +167,10 @@ class Stage(Instrument):
     def _check(self, act: Act, parent: Fork) -> None:
         if self.problem:
             raise ValueError(self.problem)
-        check_acts([act], parent.sims)
+        if all(problems := [mismatch(sim, act) for sim in parent.sims]):
+            raise ValueError(refusal(act, problems[0]))
+        longest = max(parent.sims, key=lambda sim: sim.now)
+        check_acts([act], longest, longest.now)
         if act.what in FOR_MESSAGES and len(parent.sims) > 1:
             raise ValueError(f"cannot {act.words}: a message exists in only one of the two runs")
         if act.what in FOR_MESSAGES and not _is_sent(parent.sims[0], act):

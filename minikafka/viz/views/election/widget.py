@@ -101,7 +101,7 @@ class Election(ClickedView, files="election"):
     def _play(self, acts: tuple[Act, ...]) -> None:
         """Play the built-in story with exactly these acts. After an error, the old run stays."""
         sim = play(partial(three_nodes, kafka=self._kafka, acts=acts), self._seed, acts)
-        check_acts(acts, [sim])
+        check_acts(acts, sim)
         self._acts = acts
         self._draw(Run(sim))
 

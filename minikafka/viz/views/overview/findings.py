@@ -171,7 +171,8 @@ class Findings:
     # --- records ---
     def _losses(self) -> Iterator[Finding]:
         if lots := self.fates["lost"]:
-            has_acks = all(lot.send.write and lot.send.write.acks != 0 for lot in lots)
+            writes = [lot.send.write for lot in lots]
+            has_acks = all(it and it.acks != 0 and not it.is_left_behind for it in writes)
             kind = "acknowledged record" if has_acks else "record"
             sentence = f"{records_were(records_in(lots), kind)} lost."
             partition = partitions_of(lots).most_common(1)[0][0]

@@ -145,7 +145,7 @@ class ThreeLogs(StoryView):
         runs = {}
         for position, (story, acts) in plans.items():
             sim = self._sims[position] = play(story, SEED if kafka is None else TINY_SEED, acts)
-            check_acts(parse_acts(acts), [sim])
+            check_acts(parse_acts(acts), sim)
             scene = self._read(Run(sim))["runs"][""]
             for cell in chain(*scene["logs"].values()):
                 cell.pop("sequence", None)  # a first picture needs no idempotence

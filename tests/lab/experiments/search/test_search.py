@@ -185,7 +185,7 @@ def test_a_deleted_topic_loses_nothing_but_its_successor_can():
 def test_acks_0_is_not_reported_as_safe(cell):
     rows = sweep(cell.shop, {"acks": [0, 1]}, seeds=1, workers=1)
     assert [row["lost"] for row in rows] == [0, 0]
-    assert "acks=0 may be lost" in repr(search(cell.shop, {"acks": 0}, seeds=1))
+    assert search(cell.shop, {"acks": 0}, seeds=1).harm.kind == "lost"
 
 
 @pytest.mark.slow

@@ -131,7 +131,7 @@ def test_the_users_behind_one_stalled_call_count_with_their_wait():
 
 
 @pytest.mark.parametrize("timeout_ms", [400, 120_000])
-def test_a_failed_record_is_the_slowest_and_one_in_flight_counts_with_its_wait(timeout_ms):
+def test_a_record_that_has_failed_or_is_stuck_at_the_end_is_infinitely_slow(timeout_ms):
     def story(sim):
         start(sim)
         sim.process(reader())
@@ -139,18 +139,17 @@ def test_a_failed_record_is_the_slowest_and_one_in_flight_counts_with_its_wait(t
         sell(sim, 4_000, metadata_recovery_strategy="none", **timeouts)
 
     row = measure(story, acts=["3 s: pause broker-1"])
-    slowest = inf if timeout_ms == 400 else pytest.approx(960, abs=60)
-    assert row["p50_ms"] < 10 and row["p99_ms"] == slowest and row["poll_p99_ms"] == slowest
+    assert row["p50_ms"] < 10 and row["p99_ms"] == row["poll_p99_ms"] == inf
 
 
-def test_a_record_that_no_poll_has_returned_counts_with_its_wait():
+def test_a_record_that_a_paused_consumer_has_not_polled_is_infinitely_slow():
     def story(sim):
         start(sim)
         sim.process(reader())
         sell(sim, 4_000)
 
     row = measure(story, acts=["3 s: pause billing-1"])
-    assert row["p99_ms"] < 10 and row["poll_p99_ms"] == pytest.approx(960, abs=60)
+    assert row["p99_ms"] < 10 and row["poll_p99_ms"] == inf
 
 
 @pytest.mark.slow
@@ -346,9 +345,9 @@ def test_blocking_calls_that_hold_each_other_up_are_refused():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("end", "gap_s"), [("close", 1), ("unsubscribe", 0)])
+@pytest.mark.parametrize(("end", "is_missed"), [("close", True), ("unsubscribe", False)])
 @pytest.mark.parametrize("group_id", ["g", None])
-def test_a_closed_consumer_is_missed_but_not_one_that_has_moved_on(end, gap_s, group_id):
+def test_a_closed_consumer_is_missed_but_not_one_that_has_moved_on(end, is_missed, group_id):
     def story(sim):
         start(sim)
         consumer = sim.consumer(group_id=group_id)
@@ -358,22 +357,25 @@ def test_a_closed_consumer_is_missed_but_not_one_that_has_moved_on(end, gap_s, g
         sell(sim, 1_000)
 
     row = measure(story)
-    assert row["no_reader_s"] == pytest.approx(gap_s, abs=0.05)
-    assert row["unpolled"] == row["peak_lag"] == gap_s * row["acknowledged"]
-    assert row["poll_p99_ms"] == (pytest.approx(1_000, abs=50) if gap_s else None)
+    assert row["no_reader_s"] == (inf if is_missed else 0)
+    assert row["unpolled"] == row["peak_lag"] == is_missed * row["acknowledged"]
+    assert row["poll_p99_ms"] == (inf if is_missed else None)
 
 
 def test_a_gap_counts_from_the_first_send_and_covers_an_undiscovered_topic():
     def story(sim):
         start(sim)
-        sim.process(reader(pattern="orders.*"))
+        first = sim.process(reader(pattern="orders.*"))
         sim.run(1_000)
         sim.admin().create_topics([mk.NewTopic("orders-eu")])
         sim.run(1_000)
         sim.producer().send("orders-eu")
         sim.run(500)
+        first.stop()
+        sim.process(reader(pattern="orders.*"))  # it discovers the topic
+        sim.run(1_000)
 
-    assert measure(story)["no_reader_s"] == pytest.approx(0.5, abs=0.01)
+    assert measure(story)["no_reader_s"] == pytest.approx(0.5, abs=0.1)
 
 
 def test_a_tiny_consumer_gets_only_its_fetches_and_a_note():

@@ -107,12 +107,13 @@ def test_a_chart_of_the_storys_own_column_keeps_only_the_notes_about_the_run():
 
 @pytest.mark.slow
 @pytest.mark.parametrize("against", ["", "size", "lost"])
-def test_a_figure_has_every_note_of_the_table(against):
+def test_a_figure_has_the_tables_notes_except_those_on_other_columns(against):
     rows = noted_rows()
     (notes,) = rows.figure("lost", against=against).update_layout(title="Mine").layout.annotations
     shown = " ".join(unescape(notes.text.replace("<br>", " ")).split())
     lines = str(rows).splitlines()
-    assert all(line.strip() in shown for line in [*lines[:2], *lines[-2:]])
+    assert all(line.strip() in shown for line in [*lines[:2], LOOP_NOTE])
+    assert lines[-1] == WITH_START and "percentiles" not in shown
 
 
 @pytest.mark.sample(every=4)

@@ -61,14 +61,14 @@ def test_an_administrator_waits_as_long_as_a_majority_is_missing(paused, pause_m
     assert row["no_quorum_s"] >= pause_ms / 1_000 if paused == 2 else row["no_quorum_s"] == 0
 
 
-def test_an_outage_that_is_not_over_counts_until_the_end():
+def test_an_outage_that_is_not_over_has_no_length():
     def story(sim):
         _, first, second, _ = sim.cluster(brokers=1, controllers=3)
         first.kill()
         second.kill()
         sim.run(7_000)
 
-    assert measured(story)["no_quorum_s"] == 7
+    assert measured(story)["no_quorum_s"] == float("inf")
 
 
 def test_a_restarted_leader_has_to_be_elected_again():

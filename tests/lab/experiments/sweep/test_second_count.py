@@ -30,7 +30,7 @@ class Shop:
         self.owned, self.consumers, self.positions = {}, {}, {}
         self.unread_ms, self.peaks, self.leaders = Counter(), Counter(), {}
         self.isolated, self.unavailable_ms = None, 0
-        self.received = Counter()
+        self.received, self.generations = Counter(), {}
         self.start()
         self.plan_faults()
         # Two streams with one name have the same times, and the first never blocks.
@@ -91,6 +91,11 @@ class Shop:
             self.requests.append(message.body)
             if host.name == "producer-1" and message.body.NAME in ("Metadata", "InitProducerId"):
                 self.setups.append(self.sim.now)
+        body = getattr(message, "body", None)
+        if getattr(body, "NAME", "") == "SyncGroup" and getattr(body, "assignments", None):
+            if not self.called:
+                self.generations.clear()
+            self.generations[body.generation_id] = None
         send(host, message, *rest)
         if self.leaders:
             self.look(0)  # a peak of the lag can be shorter than a millisecond
@@ -156,16 +161,18 @@ class Shop:
             is_down = not broker.alive or broker.node is not node
             is_unavailable |= is_down or broker.is_paused or broker is self.isolated
         self.unavailable_ms += is_unavailable * passed_ms
+        self.is_unavailable = is_unavailable
         self.peaks |= Counter(lag=lag, unread_ms=max(self.unread_ms.values()))
 
     def percentile(self, ends, never, percent):
         """`ends` has the records that have reached their goal, and `never` those that cannot."""
         started = min(self.acknowledged.values())
-        times = [
-            (inf if number in never - ends.keys() else ends.get(number, self.sim.now)) - time
-            for number, time in enumerate(self.arrived)
-            if time >= started
-        ]
+        counted = {number: time for number, time in enumerate(self.arrived) if time >= started}
+        times = [ends[number] - time for number, time in counted.items() if number in ends]
+        limit = 2 * max(times)
+        for number in counted.keys() - ends.keys():
+            wait = self.sim.now - counted[number]
+            times.append(inf if number in never or wait > limit else wait)
         return sorted(times)[ceil(len(times) * percent / 100) - 1] / 1_000
 
     def rate(self):
@@ -210,17 +217,22 @@ class Shop:
             **{f"poll_p{it}_ms": self.percentile(self.polled, gone, it) for it in (50, 99)},
             "lost": len(lost),
             "duplicated": stored.total() - len(stored),
-            "unavailable_s": pytest.approx(self.unavailable_ms / 1_000, abs=0.003),
+            "unavailable_s": seconds(self.unavailable_ms, self.is_unavailable),
             "requests": len(writes),
             "batch_records": round(mean(len(records_of(each)) for each in batches), 1),
             "batch_bytes": round(mean(map(len, batches)), 1),
             "fetches": sum(each.NAME == "Fetch" for each in self.requests),
             "peak_lag": self.peaks["lag"],
-            "no_reader_s": pytest.approx(self.peaks["unread_ms"] / 1_000, abs=0.003),
+            "no_reader_s": seconds(self.peaks["unread_ms"], any(self.unread_ms.values())),
+            "rebalances": len(self.generations) - 1,
             "read_again": self.received.total() - len(self.received),
             "no_quorum_s": 0,  # the controller has a machine of its own
             "unpolled": len(self.acknowledged.keys() - self.polled.keys()),
         }
+
+
+def seconds(ms, is_open):
+    return inf if is_open else pytest.approx(ms / 1_000, abs=0.003)
 
 
 def compare(seed):

@@ -166,6 +166,7 @@ def test_addresses_do_not_decide_an_order():
     result_of(main)
 
 
+@pytest.mark.usefixtures("expected_failures")
 @pytest.mark.parametrize(("code", "state"), [(0, "ended"), (1, "failed")])
 def test_sys_exit_ends_only_the_program(code, state):
     async def main(_):
@@ -209,6 +210,7 @@ def use_confluent(_):
     confluent_kafka.Producer({})
 
 
+@pytest.mark.usefixtures("expected_failures")
 @pytest.mark.parametrize(
     ("attempt", "advice"),
     [
@@ -241,6 +243,7 @@ def test_it_cannot_leave_the_simulator(attempt, advice):
             server.accept()
 
 
+@pytest.mark.usefixtures("expected_failures")
 def test_a_class_of_confluent_kafka_is_refused_under_any_name():
     from confluent_kafka import Consumer as Reader
 
@@ -288,6 +291,7 @@ def test_a_running_program_does_not_keep_its_simulator():
     assert freed() is None
 
 
+@pytest.mark.usefixtures("expected_failures")
 def test_its_end_cancels_its_other_tasks():
     effects = []
 
@@ -306,6 +310,7 @@ def test_its_end_cancels_its_other_tasks():
     assert isinstance(ended(main).error, KeyError) and effects[1:] == ["cleaned up"]
 
 
+@pytest.mark.usefixtures("expected_failures")
 def test_a_blocking_call_of_the_simulator_is_refused():
     async def main(_):
         sim.run(1)
@@ -355,6 +360,7 @@ def test_no_clock_goes_back_after_work_that_sleeps():
     assert result_of(main) == [{0}, {0}, {1}, {10}, {10}]
 
 
+@pytest.mark.usefixtures("expected_failures")
 def test_signals_stay_inside_the_program():
     async def main(_):
         got = []
@@ -390,6 +396,7 @@ def test_the_loop_has_each_of_asyncios_methods_and_keywords(name):
     inspect.signature(ours).bind(None, **dict.fromkeys(named[1:]))
 
 
+@pytest.mark.usefixtures("expected_failures")
 @pytest.mark.parametrize(
     ("call", "advice"),
     [

@@ -2,7 +2,7 @@
 
 import sqlite3
 import threading
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from functools import partial
 from types import SimpleNamespace
 from unittest.mock import MagicMock
@@ -25,7 +25,8 @@ class Client:
 def killed(run, ledger, text, step):
     process = run(f"import ledger; time.sleep(1)\n{text}", 500, modules={"ledger": ledger})
     process.kill_at_step(1 + step)  # the first is the end of the sleep
-    process.sim.run(1_000)
+    with suppress(ValueError):  # the script may have fewer steps
+        process.sim.run(1_000)
     return process
 
 

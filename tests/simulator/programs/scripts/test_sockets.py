@@ -50,6 +50,7 @@ def stored_count(sim):
     return sum(sim.consumer().end_offsets([("orders", 0)]).values())
 
 
+@pytest.mark.usefixtures("expected_failures")
 @pytest.mark.parametrize(
     ("ending", "state"),
     [
@@ -96,6 +97,7 @@ def test_kafka_python_backs_off_from_a_dead_broker_and_finds_it_again(sim, start
     assert process.state == "ended"
 
 
+@pytest.mark.usefixtures("expected_failures")
 @pytest.mark.parametrize("is_cut", [False, True])
 def test_a_dead_brokers_port_is_closed_but_no_refusal_passes_a_cut(sim, start, is_cut):
     sim.broker_hosts()[0].kill()
@@ -106,6 +108,7 @@ def test_a_dead_brokers_port_is_closed_but_no_refusal_passes_a_cut(sim, start, i
     assert isinstance(process.error, ConnectionRefusedError) is not is_cut
 
 
+@pytest.mark.usefixtures("expected_failures")
 def test_a_dead_broker_refuses_an_asyncio_program(sim):
     async def main(servers):
         await asyncio.open_connection("broker-1", 9092)
