@@ -389,7 +389,7 @@ def deploy(sim, down_s, membership, is_killed=False):
         sim.run(down_s * 1_000)
         leaving.clear()
         each.restart()
-    sim.run(60_000)  # longer than a session, so that the group recovers
+    sim.run(100_000 if is_killed else 10_000)  # a gap that is still open would count as ∞
 
 
 settings = {"down_s": [4, 15, 25], "membership": ["dynamic", "static"]}
@@ -413,6 +413,10 @@ chart.update_xaxes(title="time that each member is down, s", rangemode="tozero")
 # end. A static member that returns before then replaces its former self at once. With either kind,
 # the group repeats the orders since the last automatic commit, which the column `read_again` counts.
 # After a clean shutdown, that column is 0.
+#
+# **KIP-848 has the same rebalances after a quick restart** (`group_protocol="consumer"` instead of
+# `session_timeout_ms`, because the broker then sets the session timeout). But a killed static member
+# cannot replace its former self: it fails with `UNRELEASED_INSTANCE_ID` until that session has ended.
 #
 # **How far to believe it:** this comes from the model, but the timeouts decide it, not the network.
 # The group uses the classic protocol with eager rebalances, and its members poll without a pause.
