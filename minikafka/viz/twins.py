@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from plotly.graph_objects import Figure
 
 MEASURES = {
-    "lost": ("How many acknowledged records are lost?", "acknowledged records lost"),
+    "lost": ("How many acknowledged records are lost?", "records lost"),
     "duplicates": ("How many records are written twice?", "records written twice"),
     "leaderless_s": ("How long is a partition without a leader?", "seconds without a leader"),
     "unread_s": ("How long does a record stay unread?", "seconds until a record is read"),

@@ -182,7 +182,7 @@ class Clerks:
     def _repair(self, name: str) -> None:
         if name not in self.processes:  # the schedule is over
             return
-        if (clone := self.processes.get(f"{name}-clone")) is not None:
+        if (clone := self.processes.get(f"{name}-clone")) is not None and clone.alive:
             clone.kill()
         self.processes[name].resume()
         if not self.processes[name].alive and self.processes[name].error is None:
@@ -196,7 +196,8 @@ class Clerks:
     def stop(self) -> None:
         """Kill the clerks, perhaps in the middle of a transaction."""
         while self.processes:
-            self.processes.popitem()[1].kill()
+            if (process := self.processes.popitem()[1]).alive:
+                process.kill()
 
     # --- the verdict ---
     @property

@@ -44,7 +44,7 @@ def words_of(drawing):
     [
         ("10", "A tombstone for jam", r"log: 4 jam=∅, .*\ntable: tea=.7, bun=.3"),
         ("10", "A tombstone for jam", "The tombstone at offset 4 deletes jam"),
-        ("11", "def exhibit", "30 records are lost(?s:.*)its disk lost 31 records"),
+        ("11", "def exhibit", "30 records are lost(?s:.*)its disk lost 32 records"),
         ("11", "def almost", "“tea 16” is lost"),
         ("11", "found.acts", r"isolate broker-3\n.*: let \d+ ms pass\n"),
         ("12", "def at_least_once", "2 records are equal to earlier ones"),

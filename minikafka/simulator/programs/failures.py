@@ -72,6 +72,8 @@ class Failures:
         """The callback of a client outside any process is a part of the story itself."""
         if not self._is_expected(error):
             self._add(_Failure(error))
+            if not (self._sim._is_advancing or self._sim._listener):  # its record was done already
+                self.raise_due()
 
     def add_mistake(self, error: Exception) -> None:
         """The run cannot be what the test describes, so nothing excuses this error."""

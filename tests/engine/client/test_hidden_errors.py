@@ -169,10 +169,18 @@ def test_commits_that_nobody_waits_for_are_logged_if_they_fail(
 
 
 # --- producers -----------------------------------------------------------------------------
-def test_an_exception_in_a_callback_is_logged(
-    sim: mk.Simulator, caplog: pytest.LogCaptureFixture
-) -> None:
+def test_an_exception_in_a_callback_fails_the_run(sim: mk.Simulator) -> None:
     with sim.producer() as producer:
+        future = producer.send("t", b"v").add_callback(fail)
+        with pytest.raises(LookupError):
+            producer.flush()
+        with pytest.raises(LookupError):
+            future.add_callback(fail)
+
+
+@pytest.mark.real_time
+def test_on_sockets_it_is_logged(caplog: pytest.LogCaptureFixture) -> None:
+    with mk.local_broker() as broker, mk.Producer(broker.address) as producer:
         future = producer.send("t", b"v").add_callback(fail)
     future.add_callback(fail)
     assert caplog.text.count("a callback of DeliveryFuture(t-0: 0) raised LookupError") == 2
@@ -209,8 +217,8 @@ def test_callbacks_and_errbacks_work_as_in_kafka_python(
             future.add_callback(succeeded, name).add_errback(failed, name=name)
     assert heard == [("small", "t", 0, 0), ("large", "MESSAGE_TOO_LARGE")]
     assert caplog.messages == []
-    future.add_errback(fail)
-    assert "raised LookupError" in caplog.text
+    with pytest.raises(LookupError):
+        future.add_errback(fail)
 
 
 @pytest.mark.parametrize("kind", [bytes, bytearray, memoryview])

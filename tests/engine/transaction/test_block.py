@@ -120,9 +120,9 @@ def test_a_missing_await_is_named_before_its_consequence(sim, broker):
         producer.init_transactions()
         producer.begin_transaction()
 
-    process = sim.process(program)
-    sim.run(1_000)
-    assert "init_transactions(…) was not awaited" in str(process.error)
+    sim.process(program)
+    with pytest.raises(RuntimeError, match=r"init_transactions\(…\) was not awaited"):
+        sim.run(1_000)
 
 
 @pytest.mark.parametrize("commits", [False, True])

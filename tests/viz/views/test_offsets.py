@@ -826,7 +826,8 @@ def test_equal_values_are_marked_only_where_a_dead_producer_has_stopped(jobs, is
     for numbers in jobs.split():
         process = sim.process(partial(job, numbers=numbers), f"job-{len(sim.processes)}")
         sim.run(500 if is_killed else 2_000)
-        process.kill()
+        if is_killed:
+            process.kill()
     assert [offset for _, offset in marked(Offsets(sim), "copy", "equal")] == equals
 
 
