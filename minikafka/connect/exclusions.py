@@ -47,11 +47,12 @@ def check_exclusions(
 
 @lru_cache(4_096)
 def _matches(entry: str, name: str, any_case: bool) -> bool:
-    """Whether the entry matches as a name, with the wildcards * and %, or as an expression."""
+    """Whether the entry matches as a name, with the wildcards *, % and ?, or as an expression."""
     if PATTERN_CHARACTERS.isdisjoint(entry):
         return entry.lower() == name.lower() if any_case else entry == name
     literals = re.split(r"[*%]", entry.replace("\\.", "."))
-    wildcards = ".*".join(re.sub(r"[][\\.+?|(){}^$]", r"\\\g<0>", each) for each in literals)
+    wildcards = ".*".join(re.sub(r"[][\\.+|(){}^$]", r"\\\g<0>", each) for each in literals)
+    wildcards = wildcards.replace("?", ".")
     for text in wildcards, entry:
         try:
             regex = Regex("(?i)" * any_case + text, frozenset(name + name.swapcase()))

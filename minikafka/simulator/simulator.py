@@ -74,7 +74,7 @@ from minikafka.simulator.network import Network
 from minikafka.simulator.programs.failures import Failures
 from minikafka.simulator.programs.loop_guard import Deadlock as Deadlock
 from minikafka.simulator.programs.loop_guard import Idleness
-from minikafka.simulator.programs.process import Aim, Process
+from minikafka.simulator.programs.process import Process
 from minikafka.simulator.replay.recording import Recording, recorded
 from minikafka.simulator.servers import ServerMachines
 from minikafka.simulator.snapshot import Snapshot
@@ -182,7 +182,9 @@ class Simulator(Transport):
         self._nested: list[tuple[str, int, int]] = []
         """The blocking calls that have kept others from returning: their client, start and end."""
         self._failures = Failures(self)
-        self._open_aims: dict[Aim | None, None] = {}
+        self._missed_calls: dict[str, None] = {}
+        """Why faults that the story has called for, such as a kill at a step, have not happened."""
+        self._is_sleeping_in_call = False
         self._all_arrivals: list[Arrivals] = []
 
         # What notices its mistakes (programs/loop_guard.py).
@@ -193,6 +195,7 @@ class Simulator(Transport):
 
         # Playing the run again (replay/).
         self._missed_acts: dict[object, str] = {}  # with the reasons
+        self._invented_acts: Sequence[Any] = ()  # by a search, during the run
         self._visitors: dict[str, Any] = {}  # the clients that acts have started, by name
         options: dict[str, Any] = {
             "bytes_on_wire": bytes_on_wire,

@@ -11,7 +11,7 @@ The quorum's leader works while it can commit, for which it needs a majority of 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection
+from collections.abc import Mapping
 from itertools import batched
 from math import inf
 from typing import Any
@@ -31,11 +31,12 @@ class Outages:
     `by_partition` has them for each partition, and `intervals` joins those that overlap. An outage
     that is not over ends at the current time, and `is_open` tells whether there is one.
 
-    If `clients` are given, a leader also does not work while none of them can reach it.
+    `clients` may have the users of each topic. A leader then also does not work while none of them
+    can reach it.
     """
 
-    def __init__(self, history: History, clients: Collection[str] = ()) -> None:
-        self._clients = clients
+    def __init__(self, history: History, clients: Mapping[str, set[str]] | None = None) -> None:
+        self._clients = clients or {}
         self.is_open = False
         server_events = history.index.events("quorum_role", "append", "topic_created", "follows")
         self.servers = {event.node for _, event in server_events}  # the brokers and the controllers
@@ -55,7 +56,7 @@ class Outages:
             for moment in *each.takeovers, *dict(each.elected), *dict(each.decided_isr):
                 changed[moment].append(each)
         brokers = {name for each in partitions for _, name in (*each.leader, *each.elected)}
-        nodes = {*self.servers, *brokers, *self._clients}
+        nodes = self.servers.union(brokers, *self._clients.values())
         for moment, event in history.index.events(*CHANGES, "quorum_role"):
             if event.kind == "topic_deleted":
                 changed[moment] += by_topic[event.what["topic"]]
@@ -93,21 +94,21 @@ class Outages:
         are kept, so other files may ask only about the run's last moment.
         """
         leader = partition.leader.at(moment)
-        if self._state.is_halted(leader) or self._is_out_of_reach(leader):
+        if self._state.is_halted(leader) or self._is_out_of_reach(leader, partition.topic):
             return True
-        if not leader or len(partition.logs) == 1:
-            return leader in self._in_clusters and partition.has_restarted.at(moment)
+        if not leader or (len(partition.logs) == 1 and leader not in self._in_clusters):
+            return False
         elected = partition.elected.at(moment)
         is_deposed = partition.elected.since(moment) >= 0 and not elected
         if is_deposed or self._state.is_halted(elected):
             return True
         return partition.has_restarted.at(moment) or self._is_cut_off(partition, leader, moment)
 
-    def _is_out_of_reach(self, leader: str) -> bool:
+    def _is_out_of_reach(self, leader: str, topic: str) -> bool:
         state = self._state
         if not state.cuts:
             return False
-        started = (each for each in self._clients if each in state.programs)
+        started = (each for each in self._clients.get(topic, ()) if each in state.programs)
         running = [each for each in started if state.faults.get(each) != "down"]
         return bool(running) and all(state.is_cut(leader, each) for each in running)
 

@@ -6,8 +6,11 @@ It does not keep the exception itself, because a traceback keeps all of the prog
 from __future__ import annotations
 
 import re
+import sys
 from collections.abc import Callable, Iterator
-from traceback import walk_tb
+from itertools import dropwhile
+from traceback import walk_stack, walk_tb
+from types import FrameType
 
 from minikafka.simulator.programs.source_lines import line_of_error, summary
 from minikafka.support.origins import SCRIPT_MARK, is_users, package_of
@@ -19,6 +22,9 @@ FENCING = re.compile(
     re.IGNORECASE,
 )
 """The errors of fencing and of rebalances. kafka-python may quote one in a plain KafkaError."""
+ASKING_US = 200_000
+"""How long a program may take to ask for a result. `App.until` looks every 100 ms."""
+CLIENT_LIBRARIES = "kafka", "aiokafka"
 
 
 class Death:
@@ -43,14 +49,17 @@ class Death:
         self.is_from_story = _is_from_story(error.__cause__ or error)
         frames = [frame for frame, _ in walk_tb((error.__cause__ or error).__traceback__)]
         self.is_from_library = not (frames and is_users(frames[-1].f_globals))
-        is_users_error = is_pytest_failure(error) or not self.is_from_library
-        self.is_own_bug = is_users_error and not (is_exit or self.is_kafka_error)
+        self.is_own_bug = not (is_exit or self.is_kafka_error or _is_from_a_client(frames))
         self.is_expected = False  # see failures.py
         self.is_unhandled: Callable[[], bool] = lambda: True
         """A task, a job or a child keeps its error, so the program may still ask for it."""
 
     def __repr__(self) -> str:
         return f"{self.summary}, at {self.line}" if self.line else self.summary
+
+    def was_ignored_until(self, time: int) -> bool:
+        """Whether the program has had the time to ask for this error."""
+        return time >= self.time + ASKING_US
 
     def subject(self, program: str) -> str:
         """Such as "a task of the program billing-1"."""
@@ -80,6 +89,21 @@ def _hidden_by(error: BaseException | None) -> BaseException | None:
 def is_in_users_code(error: BaseException) -> bool:
     """False for an error that has stayed inside a library, such as a client's own task."""
     return any(is_users(frame.f_globals) for frame, _ in walk_tb(error.__traceback__))
+
+
+def _is_from_a_client(frames: list[FrameType]) -> bool:
+    """Whether kafka-python or aiokafka has failed, as they do if a signal handler closes them."""
+    packages = (package_of(frame.f_globals) for frame in reversed(frames))
+    others = (it for it in packages if it != "minikafka" and it not in sys.stdlib_module_names)
+    return next(others, "") in CLIENT_LIBRARIES
+
+
+def is_called_by_user() -> bool:
+    """Whether the user's code has called the simulator's current function, perhaps via Python's."""
+    frames = (frame.f_globals for frame, _ in walk_stack(sys._getframe()))
+    outside = dropwhile(lambda each: package_of(each) == "minikafka", frames)
+    callers = dropwhile(lambda each: package_of(each) in sys.stdlib_module_names, outside)
+    return is_users(next(callers, {}))
 
 
 def _is_from_story(error: BaseException) -> bool:

@@ -4,8 +4,8 @@ The call that advances time raises it, so that a plain test fails too:
 
       an exception in                        is raised
       a program, a thread or a callback      at once
-      a task, a job or a child               when a call times out or the program returns, unless
-                                             the program has asked for that result by then
+      a task, a job or a child               when a call returns or the program ends, unless the
+                                             program has asked for that result by then
       a KafkaError after a fault             when a call times out, unless a restart has followed
 
 A supervisor handles an exception by restarting the program, until it gives up. `Simulator.expect`
@@ -19,7 +19,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from minikafka.node import MS
 from minikafka.simulator.programs.deaths import Death, is_pytest_failure
 from minikafka.trace import NO_CAUSE
 
@@ -29,8 +28,6 @@ if TYPE_CHECKING:
 
 HELD = "task", "job", "child", "main thread"
 """These keep their exception, for the program to ask for it or to end with it."""
-ASKING_US = 200 * MS
-"""How long a program may take to ask. `App.until` looks every 100 ms."""
 
 type Kinds = tuple[type[BaseException], ...]
 
@@ -96,15 +93,18 @@ class Failures:
         if death is None or run is None:
             return False
         if death.kind in HELD:
-            return not death.is_unhandled() or run.state in ("killed", "failed")
+            if run.state == "killed" and not death.was_ignored_until(run.ended_at):
+                return True
+            if not death.is_unhandled() or run.state == "failed":
+                return True
         if death.kind == "program" and run.is_restarting:
             return True
         return self._may_follow_a_fault(death) and not run.is_latest
 
     def _is_due(self, death: Death, run: _Run, is_timeout: bool) -> bool:
         if death.kind in HELD:
-            had_time = death.is_assertion or self._sim.now >= death.time + ASKING_US
-            return run.state == "ended" or (is_timeout and had_time)
+            is_ignored = death.was_ignored_until(self._sim.now)
+            return run.state == "ended" or is_ignored or (is_timeout and death.is_assertion)
         return is_timeout or not self._may_follow_a_fault(death)
 
     def _may_follow_a_fault(self, death: Death) -> bool:

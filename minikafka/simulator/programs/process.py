@@ -26,7 +26,7 @@ from contextlib import contextmanager, redirect_stdout, suppress
 from contextvars import ContextVar
 from functools import partial
 from signal import SIG_DFL, SIGTERM
-from typing import Any, NamedTuple
+from typing import Any
 
 from minikafka.engine.client.arguments import function
 from minikafka.engine.client.facade import warn
@@ -37,7 +37,7 @@ from minikafka.simulator.interrupts import restore_signal_handlers, signal_handl
 from minikafka.simulator.listening.lock import refuse_beside_listener
 from minikafka.simulator.programs.aio import PATCHING, cancellation
 from minikafka.simulator.programs.deaths import Death, is_in_users_code
-from minikafka.simulator.programs.real_sleep import IN_PROGRAM, SleepWatch
+from minikafka.simulator.programs.real_sleep import IN_CALLBACK, IN_PROGRAM, SleepWatch
 from minikafka.simulator.programs.source_lines import Line, line_of_wait, summary_with_line
 from minikafka.simulator.programs.sqlite_locks import Databases, opener
 from minikafka.simulator.replay.recording import recorded
@@ -175,7 +175,10 @@ class Process:
 
     def _require_not_ended(self, fault: str) -> None:
         if self.state == "ended" and not self.is_stopped:
-            raise ValueError(f"cannot {fault} {self.name}: it has already ended")
+            problem = f"cannot {fault} {self.name}: it has already ended"
+            if not self._sim._must_repeat:
+                raise ValueError(problem)
+            self._sim._missed_calls[problem] = None  # a search's faults may have delayed the story
 
     @recorded
     def on_exit(self, call: Callable[[], object]) -> None:
@@ -216,7 +219,7 @@ class Process:
         for that signal, this is the same as `kill`.
 
         The program has 30 s to exit before it is killed. An exception in that time counts as a
-        failure only if your own code raises it, and it is no KafkaError.
+        failure unless it is a KafkaError, or is raised inside kafka-python or aiokafka.
         """
         self._require_not_ended("stop")
         if step:
@@ -278,22 +281,6 @@ class Process:
         self._start()
 
 
-class Aim(NamedTuple):
-    """A kill or a stop that waits for its step."""
-
-    program: str
-    verb: str
-    step: int
-    since: int
-
-    @property
-    def problem(self) -> str:
-        return (
-            f"cannot {self.verb} {self.program} at step {self.step}: it takes fewer steps than "
-            f"that after {self.since / MS:g} ms"
-        )
-
-
 class _Wait:
     """What a program awaits: `done()`, or the deadline. `run` is None after a kill."""
 
@@ -336,6 +323,7 @@ class _Run:
         random = sim.random_for(f"{self.name}/program/{sim._starts[self.name]}")
         self._app = App(self, self._servers, self.name, random)
         self._sleep_watch = SleepWatch(sim, process.program, IN_PROGRAM)
+        self.ended_at = NEVER
         self.is_restarting = False  # whether a supervisor has scheduled the next run
         self._hosts: list[Any] = []
         self._asyncio_hosts: list[Any] = []  # those among them that run an event loop
@@ -346,7 +334,7 @@ class _Run:
         self._calls = self._calls_at = 0
         self.steps, self.steps_left = (0, 0), 0  # the latest ms with steps, and their count
         self.has_threads = self.stops_at_step = False
-        self._aim: Aim | None = None
+        self._aim = ""  # the problem if its step is never reached
         self.signal_handlers: dict[int, Any] = {}
         self._struck_line: Line | None = None
         self._main_task: Any = None  # of an asyncio program
@@ -446,13 +434,14 @@ class _Run:
     def aim(self, step: int, *, stops: bool) -> None:
         """Strike at this step from now. 0 cancels that."""
         self.steps_left, self.stops_at_step = step, stops
-        if self._aim is not None and not step:
-            self._sim._open_aims.pop(self._aim, None)
+        if not step:
+            self._sim._missed_calls.pop(self._aim, None)
+            return
         self._aim = (
-            Aim(self.name, "stop" if stops else "kill", step, self._sim.now) if step else None
+            f"cannot {'stop' if stops else 'kill'} {self.name} at step {step}: it takes fewer "
+            f"steps than that after {self.now_ms():g} ms"
         )
-        if self._aim is not None:
-            self._sim._open_aims[self._aim] = None
+        self._sim._missed_calls[self._aim] = None
 
     def survives_step(self, coroutine: Any) -> bool:
         """Count a step. False means that the caller must kill the process."""
@@ -462,7 +451,7 @@ class _Run:
             self._process._had_handler = True
         if self.steps_left:
             return True
-        self._sim._open_aims.pop(self._aim, None)
+        self._sim._missed_calls.pop(self._aim, None)
         line = line_of_wait(coroutine)
         self._process._struck_at.append(line.text if line else "")
         if self.stops_at_step and self._process._can_shut_down:
@@ -592,8 +581,8 @@ class _Run:
         process.result, process.error = result, error
         if error is None or death is None:
             self.change("ended", "process_ended", "kill", **fields)
-            if self._aim in sim._open_aims and self._aim and not sim._must_repeat:
-                sim._failures.add_mistake(ValueError(self._aim.problem))
+            if self._aim in sim._missed_calls and not sim._must_repeat:
+                sim._failures.add_mistake(ValueError(self._aim))
             return
         process._deaths.append(death)
         self.change("failed", "process_failed", "kill", error=repr(error))
@@ -606,6 +595,7 @@ class _Run:
         """Enter a state, and call this method of each client's host."""
         self.state = state
         if method == "kill":
+            self.ended_at = self._sim.now
             for host in self._asyncio_hosts:
                 requests = host.node.last_requests(is_killed=state == "killed")
                 if state != "killed" or host.node.uses_acks_0:
@@ -622,7 +612,8 @@ class _Run:
         """End what the program had open. None of its code runs any more."""
         self._databases.release()
         for call in self._process._exit_calls:
-            call()
+            with self._sim._watching_sleep(call, IN_CALLBACK):
+                call()
 
     def bury(self) -> None:
         """Keep the coroutine of a killed program forever, but nothing that leads to the run."""

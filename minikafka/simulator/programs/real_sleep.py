@@ -26,8 +26,12 @@ IN_PROGRAM = (
     "`await app.sleep({ms:g})`, which counts milliseconds"
 )
 IN_CALLBACK = (
-    "time.sleep takes no virtual time, so a simulated client's callback cannot call it. "
+    "time.sleep takes no virtual time, so a callback cannot call it. "
     "To do something later, call `sim.call_later({ms:g}, function)`"
+)
+OVERLAP = (
+    "time.sleep in this scheduled function would hold up another one that is sleeping. Write both "
+    "as programs, or continue with `sim.call_later({ms:g}, function)`"
 )
 current_watch: ContextVar[SleepWatch | None] = ContextVar("current_watch", default=None)
 
@@ -62,12 +66,15 @@ class SleepWatch:
 
     def sleep(self, ms: float) -> None:
         sim: Any = self.sim()
-        if not self.refusal:
+        if refusal := self.refusal or (sim._is_sleeping_in_call and OVERLAP):
+            error = RuntimeError(refusal.format(ms=ms))
+            sim._failures.add_mistake(error)  # the code may catch it
+            raise error
+        sim._is_sleeping_in_call = sim._is_advancing
+        try:
             sim.run(ms)
-            return
-        error = RuntimeError(self.refusal.format(ms=ms))
-        sim._failures.add_mistake(error)  # the code may catch it
-        raise error
+        finally:
+            sim._is_sleeping_in_call = False
 
     def __enter__(self) -> None:
         self._token = current_watch.set(self)

@@ -13,7 +13,7 @@ is not broken has nothing to miss.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 from inspect import signature
@@ -89,7 +89,7 @@ def with_settings(story: Callable[..., object], settings: Mapping[str, Any]) -> 
 
 
 def check_acts(acts: Iterable[Act], sim: Simulator, end_us: int | None = None) -> None:
-    """Raise ValueError unless each act, and each kill at a step, has happened in this run.
+    """Raise ValueError unless each act, and each fault that the story calls for, has happened.
 
     If harm has ended the story early, `end_us` is its usual end. The acts that it has not reached
     are then no mistake.
@@ -105,8 +105,17 @@ def check_acts(acts: Iterable[Act], sim: Simulator, end_us: int | None = None) -
         if act.what == "widen" and not fed_topics(sim):
             raise ValueError(refusal(act, "feed creates no topic in this story"))
     if end_us is None:
-        for aim in filter(None, sim._open_aims):
-            raise ValueError(aim.problem)
+        for problem in *sim._missed_calls, *_late_calls(sim):
+            raise ValueError(problem)
+
+
+def _late_calls(sim: Simulator) -> Iterator[str]:
+    """The faults, such as `call_later(50_000, broker.kill)`, that were due after the end."""
+    for time, _, call, *_ in sorted(sim._heap):
+        owner, name = getattr(call, "__self__", None), getattr(call, "__name__", "")
+        if isinstance(owner, SimulatedBroker | Process) and name in ("kill", "crash", "pause"):
+            when = f"at {time // MS} ms: the run ends at {sim.now // MS} ms"
+            yield f"cannot {name} {owner.name} {when}"
 
 
 def refusal(act: Act, problem: str) -> str:

@@ -23,11 +23,11 @@ function numberOf(text) {
   return found?.[0].replace(/[,_\s]/g, "");
 }
 
-// A typed number may follow "about", have a decimal comma, and end with a unit of one word.
+// A typed number may follow "about", have a decimal comma, and end with a unit of one word that is no factor.
 function typedNumberOf(text) {
   const number = bare(text)
     .replace(/^(about|~|≈)\s*/i, "")
-    .replace(/(\d)\s*[^\d\s+<>.,-]+$/, "$1")
+    .replace(/(\d)\s*(?!(?:k|hundred|thousand|\w+illion)s?$)[^\d\s+<>.,-]+$/i, "$1")
     .replace("−", "-");
   return numberOf(number) ?? numberOf(number.replace(",", "."));
 }

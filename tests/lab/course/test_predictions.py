@@ -86,6 +86,7 @@ def test_an_answer_that_is_no_choice_any_more_is_none() -> None:
         (str(2**63), 2**63 - 1, 0, ". The answer: 9,223,372,036,854,775,807."),
         ("2,75", 2, 0, ". The answer: 2."),
         ("2,75", 2.75, 0, "That is right"),
+        ("3 million", 3, 0, ". The answer: 3."),
         ("0,125", 0.125, 0, "That is right"),
         ("1,250", 1_250, 0, "That is right"),
         ("1 2", 12, 0, ". The answer: 12."),

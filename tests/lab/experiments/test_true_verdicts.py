@@ -134,6 +134,48 @@ def test_a_second_kill_of_a_dead_leader_is_refused(run):
         run(partial(shop, controllers=1), acts=acts)
 
 
+def test_a_kill_that_the_story_schedules_after_its_end_is_refused():
+    def story(sim):
+        sim.call_later(50_000, sim.broker().kill)
+        sim.run(5_000)
+
+    with pytest.raises(ValueError, match="cannot kill broker-1 at 50000 ms"):
+        verify(story)
+
+
+def test_a_storys_own_fault_may_miss_only_because_of_a_search():
+    def story(sim, late_ms=0):
+        sim.broker(log_flush_interval_messages=1)
+        process = sim.process(lambda app: app.sleep(2_000))
+        sim.producer().send("orders", b"tea").result()
+        sim.run(1_000 + late_ms)
+        process.stop()
+
+    with pytest.raises(ValueError, match="has already ended"):
+        verify(story, {"late_ms": 2_000})
+    assert not search(story, seeds=3, workers=1)
+
+
+@pytest.mark.parametrize("is_by_act", [False, True])
+def test_a_kill_does_not_hide_a_bug_in_a_child(is_by_act):
+    async def child(app):
+        raise KeyError
+
+    async def parent(app):
+        app.spawn(child)
+        await app.sleep(60_000)
+
+    def story(sim):
+        sim.broker()
+        process = sim.process(parent)
+        sim.run(2_000)
+        if not is_by_act:
+            process.kill()
+
+    with pytest.raises(AssertionError, match="a child of the program parent-1 fails"):
+        verify(story, acts=["1 s: kill parent-1"] * is_by_act)
+
+
 def test_a_story_can_expect_an_exception():
     def story(sim):
         errors = sim.expect(KeyError)
@@ -255,6 +297,7 @@ def test_a_leader_that_is_cut_off_with_others_is_unavailable(acts, is_unavailabl
 def test_a_leader_that_no_client_reaches_is_unavailable(cut_clients, seconds):
     def story(sim):
         sim.broker()
+        sim.producer().send("other", b"tea").result()
         producers = [sim.producer() for _ in range(2)]
         for producer in producers:
             producer.send("orders", b"tea").result()
@@ -264,6 +307,30 @@ def test_a_leader_that_no_client_reaches_is_unavailable(cut_clients, seconds):
         sim.heal()
 
     assert row_of(story)["unavailable_s"] == seconds
+
+
+def test_an_only_replica_that_the_controller_has_deposed_is_unavailable():
+    def story(sim):
+        sim.cluster(3, 1, **QUICK)
+        sim.admin().create_topics([mk.NewTopic("orders", replicas=[[1]])])
+        sim.run(3_000)
+
+    assert row_of(story, "1 s: isolate broker-1")["unavailable_s"] == inf
+
+
+def test_a_consumer_that_closes_with_its_story_leaves_no_gap():
+    def story(sim):
+        sim.broker()
+        producer = sim.producer()
+        producer.send("orders", b"tea").result()
+        sim.arrivals(0.5, lambda: producer.send("orders", b"tea"))
+        with sim.consumer() as consumer:
+            consumer.assign([("orders", 0)])
+            consumer.poll(100)
+            sim.run(100)
+
+    row = row_of(story)
+    assert row["unpolled"] and row["no_reader_s"] == 0
 
 
 def test_an_outage_that_is_not_over_has_no_length():

@@ -1,6 +1,7 @@
 """An exception that the user's code does not handle fails a plain test."""
 
 import asyncio
+import json
 import time
 from contextlib import suppress
 from time import sleep
@@ -55,6 +56,11 @@ SCRIPTS = {
 producer = KafkaProducer(bootstrap_servers="localhost:9092")
 producer.send("orders", b"tea").add_callback(lambda _: {}['bug'])
 producer.flush()""",
+    "job's callback": """from concurrent.futures import ThreadPoolExecutor
+ThreadPoolExecutor().submit(list).add_done_callback(lambda _: {}['bug'])""",
+    "library's job": """from concurrent.futures import ThreadPoolExecutor
+ThreadPoolExecutor().submit({}.pop, 'bug')""",
+    "library's thread": "import threading; threading.Thread(target={}.pop, args=['bug']).start()",
 }
 
 
@@ -149,17 +155,41 @@ def test_a_kafka_error_is_expected_only_between_a_fault_and_a_restart(sim, has_f
             scenario()
 
 
+@pytest.mark.parametrize("end", ["kill", "condition"])
+def test_an_ignored_child_fails_the_run_however_that_ends(sim, end):
+    process = sim.process(in_child)
+    if end == "kill":
+        sim.call_later(500, process.kill)
+    with pytest.raises(KeyError):
+        sim.run_until(lambda: sim.now > 1_000_000 or not process.alive)
+
+
+@pytest.mark.slow
+def test_a_task_that_runs_only_a_clients_code_is_the_users(sim):
+    from aiokafka import AIOKafkaProducer
+
+    async def main(servers):
+        async with AIOKafkaProducer(bootstrap_servers=servers) as producer:
+            task = asyncio.create_task(producer.send_and_wait("orders", "no bytes"))
+            await asyncio.sleep(1)
+            return task
+
+    sim.process(mk.asyncio_program(main))
+    with pytest.raises(TypeError):
+        sim.run(2_000)
+
+
 def test_a_bug_in_a_shutdown_counts(sim):
     async def program(app):
         try:
             await app.sleep(60_000)
         finally:
-            bug()
+            json.dumps({"a set"})
 
     process = sim.process(program)
     sim.run(10)
     process.stop()
-    with pytest.raises(KeyError):
+    with pytest.raises(TypeError):
         sim.run(10)
 
 
@@ -194,3 +224,10 @@ def test_sleep_in_a_delivery_callback_is_an_error_even_if_it_is_caught(sim):
     producer.send("orders", b"tea").add_callback(nap)
     with pytest.raises(RuntimeError, match="callback cannot call it"):
         producer.flush()
+
+
+def test_two_scheduled_functions_cannot_sleep_at_once(sim):
+    for delay_ms in 0, 500:
+        sim.call_later(delay_ms, lambda: time.sleep(1))
+    with pytest.raises(RuntimeError, match="would hold up another"):
+        sim.run(5_000)

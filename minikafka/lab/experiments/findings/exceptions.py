@@ -11,6 +11,7 @@ An exception that is expected (simulator/programs/failures.py) is never a findin
 
 After a fault, a later kill or restart of the program excuses a KafkaError in a thread. It excuses
 any error of a task, a job or a child, because the program might still have asked for that result.
+But a kill that is a part of the story itself excuses it only if the program had no time to ask.
 
 An error that the story has asked for counts as a fault: one from a script's fake module, or a
 KafkaError that the story's own code raises. For an error of fencing or of a rebalance, so does a
@@ -77,12 +78,17 @@ def _is_asked_for(process: Process, death: Death) -> bool:
     return death.is_kafka_error and not death.is_from_library
 
 
-def in_background(sim: Simulator) -> Iterator[Harm]:
+def in_background(sim: Simulator, acts: Sequence[Act] = ()) -> Iterator[Harm]:
     """The last two rows of the table."""
     for process, death in unhandled(sim):
         ends = events_of(sim, process.name, "process_failed", "process_killed", "process_started")
-        is_excusable = death.is_kafka_error or death.kind in ("task", "job", "child")
-        if death.kind != "program" and not (is_excusable and ends[-1].time >= death.time):
+        later = (it for it in ends if it.time >= death.time + (it.kind == "process_started"))
+        end = next(later, None)
+        is_excused = end is not None and death.is_kafka_error
+        if end is not None and death.kind in ("task", "job", "child"):
+            is_by_story = end.kind == "process_killed" and not acts
+            is_excused |= not (is_by_story and death.was_ignored_until(end.time))
+        if death.kind != "program" and not is_excused:
             yield _harm(process, death)
 
 
@@ -146,7 +152,7 @@ def _harm(process: Process, death: Death) -> Harm:
 
 def first_failure(sim: Simulator, acts: Sequence[Act] = ()) -> Harm | None:
     """The earliest failure that is not expected."""
-    return min([*crashes(sim), *unprovoked(sim, acts), *in_background(sim)], default=None)
+    return min([*crashes(sim), *unprovoked(sim, acts), *in_background(sim, acts)], default=None)
 
 
 @contextmanager

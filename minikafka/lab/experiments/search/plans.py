@@ -160,6 +160,7 @@ class _Player:
 
     def __init__(self, sim: Simulator, acts: list[Act], awaits_start: bool) -> None:
         self._sim, self._acts, self._awaits_start = sim, acts, awaits_start
+        sim._invented_acts = acts
         self._targets: dict[Fault, int] = {}
         self._is_aiming = False
 

@@ -199,7 +199,7 @@ class Trial:
         if error is not None:
             harms.append(Harm(sim.now / MS, *_describe(error)))
         if not any(harm.kind in VISIBLE for harm in harms):  # or else it explains that harm
-            harms += filter(None, [first_failure(sim, self.acts)])
+            harms += filter(None, [first_failure(sim, self.acts or sim._invented_acts)])
         first = min(harms, key=lambda harm: (harm.kind not in VISIBLE, harm.at_ms), default=None)
         if first is None:
             return sim, None, error
@@ -423,7 +423,10 @@ def _judge(trial: Trial, acts: Iterable[str | Act]) -> tuple[Finding, Simulator]
     trial = replace(trial, acts=parse_acts(acts))
     sim, was_clear = rehearsal, harm is None
     if trial.acts:
-        sim, harm, _ = trial.play()
+        sim, later_harm, _ = trial.play()
+        harm = later_harm or (
+            harm if harm and harm.kind == "failed" else None
+        )  # a kill may hide it
     check_acts(trial.acts, sim, rehearsal.now if harm else None)
     if harm:
         harm = check_libraries(replace(trial, acts=()), rehearsal, harm, was_clear)

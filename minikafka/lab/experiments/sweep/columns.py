@@ -15,7 +15,7 @@ of the fault's cost. And if a producer sends most of its records at once, there 
 A record that is never acknowledged always counts, or a setting would look faster for giving up. If
 it has failed, or is lost with `acks=0`, its latency is infinite. If it still waits, it counts with
 its wait so far, because every busy run ends with some records on their way. But once it has waited
-much longer than any finished record, the run shows nothing about its end, so it is infinite too.
+much longer than the latest records, the run shows nothing about its end, so it is infinite too.
 
 `records_per_s` begins when the producer has its metadata and its id. It leaves out the records from
 before that, unless they are the majority, as in a burst. It never leaves out time after a fault.
@@ -26,6 +26,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from copy import copy
+from heapq import nlargest
 from math import ceil, inf
 from operator import itemgetter
 from statistics import mean
@@ -49,6 +50,8 @@ from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Event, Trace
 
 Row = dict[str, Any]
+Finished = tuple[int, float]
+"""When a record has reached its goal, and how long that took."""
 
 MEASURES = {
     "sent": "records sent",
@@ -127,8 +130,8 @@ NESTED = (
 NESTED_MS = 200
 LOOKUP_MS = 1_000
 """The first send to a new topic waits about 100 ms for its metadata, as a part of its start."""
-UNKNOWN_FACTOR = 2
-"""A wait so far counts up to this many times the longest finished one."""
+UNKNOWN_FACTOR, LATEST = 2, 50
+"""A wait so far counts up to twice the longest time of the last 50 records that have finished."""
 MANY = 0.05
 """A note names a share of late arrivals above this. Most runs have a few."""
 OTHER_PRODUCERS_NOTE = (
@@ -227,8 +230,7 @@ class Meter:
         row |= {f"p{percent}_ms": _percentile_ms(times, percent) for percent in (50, 95, 99)}
         row["lost"] = total(tally.lost) + total(tally.left_behind)
         row["duplicated"] = total(tally.duplicates)
-        clients = {send.producer for send in account.writes.made}
-        outages = Outages(account.history, clients | {*self._fetchers(account)})
+        outages = Outages(account.history, self._users(account))
         row["unavailable_s"] = inf if outages.is_open else seconds_in(outages.intervals)
         row["no_quorum_s"] = seconds_without_quorum(account.history)
         row |= _batching(writes)
@@ -254,18 +256,20 @@ class Meter:
         return early
 
     def _latencies(self, account: Account, first_fault: int) -> list[float]:
-        times: list[float] = []
+        times: list[Finished] = []
         for ends in _acknowledgements(account):
             start = self._start_of(ends, min(ends.values()), first_fault)
             self.notes.add(WITH_START if start is None else WITHOUT_START)
             self._starts.update(start or ())
-            times += [ends[send] - self._began(send) for send in ends if send not in self._starts]
+            times += [
+                (ends[it], ends[it] - self._began(it)) for it in ends if it not in self._starts
+            ]
         waits = [*self._missed_waits()]
         for send in self._records:
             outcome = _outcome_of(send.write) if send.write else fate_of(send, account.last)
             if outcome != "acknowledged":
                 waits.append(self._wait_of(send, outcome))
-        return times + _unfinished(waits, times)
+        return _with_unfinished(times, waits)
 
     def _wait_of(self, send: Send, fate: str | None) -> float:
         """The latency of a record that has not reached its goal by the end of the run."""
@@ -316,6 +320,16 @@ class Meter:
         self._note(LATE_NOTE, any(each.late_calls > MANY * each.calls for each in arrivals))
         return {"late_arrivals": late, "missed_arrivals": missed} if arrivals else {}
 
+    def _users(self, account: Account) -> dict[str, set[str]]:
+        """The clients that write or read each topic."""
+        users = defaultdict(set)
+        for send in account.writes.made:
+            users[send.topic].add(send.producer)
+        for fetch in _requests(account, "Fetch"):
+            for topic in fetch.what.body.topics if fetch.node not in self._auditors else ():
+                users[account.history.name_of(topic)].add(fetch.node)
+        return users
+
     def _fetchers(self, account: Account) -> list[str]:
         """The sender of each consumer's fetch."""
         ignored = {host.name for host in self._sim._servers_by_address.values()} | self._auditors
@@ -330,7 +344,7 @@ class Meter:
         has_others = OTHER_PRODUCERS_NOTE in self.notes
         self._note(OTHER_CONSUMERS_NOTE, has_others or {*fetchers} - members)
         first_send = min(map(self._began, self._records), default=0)
-        times: list[float] = []
+        times: list[Finished] = []
         waits: list[float] = []
         gaps, peaks = [], []
         for group in groups:
@@ -344,11 +358,11 @@ class Meter:
                 self._note(WITH_JOIN, start is None)
                 self._note(WITHOUT_JOIN, start)
                 counted = group.polled.keys() - self._starts - (start or set())
-                times += [group.polled[each] - self._began(each) for each in counted]
-                gaps.append(group.longest_gap(first_send, lags[-1]) / 1e6)
+                times += [(group.polled[it], group.polled[it] - self._began(it)) for it in counted]
+                gaps.append(group.longest_gap(first_send, self._sim.now, lags[-1]) / 1e6)
         waits += self._missed_waits() if times or waits else ()
-        times += _unfinished(waits, times)
-        row: Row = {f"poll_p{percent}_ms": _percentile_ms(times, percent) for percent in (50, 99)}
+        polls = _with_unfinished(times, waits)
+        row: Row = {f"poll_p{percent}_ms": _percentile_ms(polls, percent) for percent in (50, 99)}
         row["fetches"] = len(fetchers)
         row["peak_lag"] = max(peaks, default=None)
         row["no_reader_s"] = max(gaps, default=None)
@@ -376,9 +390,10 @@ class Meter:
             self.notes.add(note)
 
 
-def _unfinished(waits: list[float], finished: list[float]) -> list[float]:
-    limit = UNKNOWN_FACTOR * max(finished, default=0)
-    return [wait if wait <= limit else inf for wait in waits]
+def _with_unfinished(finished: list[Finished], waits: list[float]) -> list[float]:
+    """All times. A wait so far counts only if the latest records have had a similar one."""
+    limit = UNKNOWN_FACTOR * max((time for _, time in nlargest(LATEST, finished)), default=0)
+    return [time for _, time in finished] + [wait if wait <= limit else inf for wait in waits]
 
 
 def _count_rebalances(trace: Trace, since: int) -> int:

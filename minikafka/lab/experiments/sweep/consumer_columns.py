@@ -39,6 +39,8 @@ from minikafka.trace import NO_CAUSE, Event
 MEMBER_CHANGES = {"killed", "crashed", "stopped", "paused", "resumed", "member_state"}
 WORLD_CHANGES = {"cut", "healed", "topic_created", "partitions_created", "topic_deleted"}
 """After these events, a partition may have lost or gained its reader."""
+CLOSING_US = 500_000
+"""How long a story may take to end after it has closed its consumers."""
 
 
 class Group:
@@ -102,13 +104,17 @@ class Group:
         )
         return first > max(offsets_of(send, account.last), default=0)
 
-    def longest_gap(self, first_send: int, last_lag: int) -> float:
+    def longest_gap(self, first_send: int, now: int, last_lag: int) -> float:
         """The longest time that a partition has had no reader, or inf if one still has none.
 
-        If the group has read everything and ended, the time after its end does not count.
+        The time after the group's end does not count if it has read everything, or if it has
+        closed with the story.
         """
-        if self._unread_since and (last_lag or any(host.alive for host in self.hosts)):
-            return inf
+        if self._unread_since:
+            has_just_closed = now - min(self._unread_since.values()) < CLOSING_US
+            has_just_closed &= bool(self.hosts[-1].node._closing)
+            if any(host.alive for host in self.hosts) or (last_lag and not has_just_closed):
+                return inf
         return max([0, *(until - max(since, first_send) for since, until in self._gaps)])
 
     def lags(self, history: History) -> list[int]:

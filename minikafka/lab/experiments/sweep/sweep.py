@@ -87,12 +87,12 @@ def sweep(
     - `p50_ms`, `p95_ms`, `p99_ms`: latency percentiles, from `send` to the acknowledgement. With
       `sim.arrivals`, latency is measured from the scheduled arrival. A record that failed, or whose
       producer died, counts as `math.inf`. A record or an arrival that is still waiting counts with
-      its wait so far, or as `math.inf` if that is over twice the longest latency of the run.
-      Acknowledged records from a producer's startup are normally excluded.
+      its wait so far, or as `math.inf` if that is over twice the latency of each of the last 50
+      records. Acknowledged records from a producer's startup are normally excluded.
     - `lost`, `duplicated`: the number of lost records, and the number of extra copies of duplicated
       records. In `sim.records()`, their `fate` is "lost" and "written twice".
     - `unavailable_s`: the time during which a partition's leader was down, paused, cut off from its
-      followers or from all producers and consumers, or had restarted and was not elected again yet.
+      followers or from all clients of its topic, or had restarted and was not elected again yet.
       It does not include time when the leader had too few in-sync replicas. This column,
       `no_quorum_s` and `no_reader_s` are `math.inf` if the gap is still open when the story ends.
     - `no_quorum_s`: the time during which the controllers could commit nothing, because they had no

@@ -38,7 +38,7 @@ from minikafka.simulator.programs.aio.loop import Loop
 from minikafka.simulator.programs.aio.patches import Patch, Patches
 from minikafka.simulator.programs.aio.state import FAKE, ProgramState
 from minikafka.simulator.programs.aio.watchdog import is_in_debugger, watching
-from minikafka.simulator.programs.deaths import is_kafka_error
+from minikafka.simulator.programs.deaths import CLIENT_LIBRARIES, is_kafka_error
 from minikafka.simulator.programs.process import muted
 from minikafka.support.extras import needs
 from minikafka.support.origins import users_modules
@@ -191,7 +191,8 @@ async def _add_message(
     """aiokafka takes a record. In a transaction, only the commit promises anything."""
     future = await real(buffer, place, *given, **named)
     if not getattr(buffer._txn_manager, "transactional_id", None):
-        program.note_buffered(place, [*given[:2]], lambda: future.done() and not future.cancelled())
+        batch = buffer._batches[place][-1]  # the caller may cancel the record's own future
+        program.note_buffered(place, [*given[:2]], batch.future.done)
     return future
 
 
@@ -242,13 +243,15 @@ def _as_declared(real: Any, broker: Any) -> list[Any]:
 def _log_exception(
     real: Any, program: ProgramState, logger: logging.Logger, *given: Any, **named: Any
 ) -> None:
-    """A client catches the exception of a callback or a rebalance listener, and only logs it.
+    """A library catches the exception of a callback or a rebalance listener, and only logs it.
 
-    It is entitled to handle its own errors, such as that of a commit during a rebalance.
+    A listener's commit often fails, and the consumer is written to go on after that.
     """
     error, package = sys.exception(), logger.name.partition(".")[0]
-    if error and package in ("kafka", "aiokafka") and not is_kafka_error(error):
-        program.note_death("callback", error)
+    if error and package in (*CLIENT_LIBRARIES, "concurrent"):
+        is_listener = "coordinator" in logger.name
+        if not (is_listener and is_kafka_error(error)):
+            program.note_death("callback", error)
     real(logger, *given, **named | {"stacklevel": named.get("stacklevel", 1) + 2})
 
 

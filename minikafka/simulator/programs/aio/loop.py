@@ -34,6 +34,7 @@ from minikafka.simulator.programs.aio.executors import Workers
 from minikafka.simulator.programs.aio.sockets import Pipe, Sockets
 from minikafka.simulator.programs.aio.state import FAKE, ProgramState
 from minikafka.simulator.programs.aio.tasks import Future, Stepped, Task
+from minikafka.simulator.programs.deaths import is_called_by_user
 
 MAX_CALLS = 10_000
 """After this many callbacks at one instant, the loop waits for 1 ms. No task can stop the clock."""
@@ -156,6 +157,8 @@ class Loop(asyncio.AbstractEventLoop):
         module = getattr(getattr(coro, "cr_frame", None), "f_globals", {}).get("__name__", "")
         if not module.startswith("aiokafka."):
             coro = Stepped(self, coro)
+        elif is_called_by_user():
+            coro = Stepped(self, coro, has_steps=False)
         self.program.coroutines.add(coro)
         options["name"] = options.get("name") or f"Task-{next(self.program.numbers)}"
         return Task(coro, loop=self, **options)

@@ -111,10 +111,12 @@ class ProgramState:
         key, value = (None if each is None else bytes(each) for each in parts)
         self.buffered.append(Buffered((place.topic, place.partition, key, value), has_outcome))
 
-    def note_death(self, kind: str, error: BaseException, future: Any = None) -> Death:
-        """Remember an error in the user's code. `future` is the one that holds it."""
+    def note_death(
+        self, kind: str, error: BaseException, future: Any = None, *, is_users: bool = False
+    ) -> Death:
+        """Remember an error in the user's code, or in work that `is_users`. `future` holds it."""
         death = Death(self.now, kind, error)
-        if not self.has_ended and is_in_users_code(error):
+        if not self.has_ended and (is_users or is_in_users_code(error)):
             self.deaths.append(death)
             if self.run is not None:
                 self.run.note_failure(error, death)

@@ -37,23 +37,29 @@ class Task(_Numbered, asyncio.Task[Any]):
 
 
 class Stepped(Coroutine[Any, Any, Any]):
-    """Wraps a task's coroutine, to count its steps and to note the error that ends it."""
+    """Wraps a task's coroutine, to count its steps and to note the error that ends it.
 
-    def __init__(self, loop: Any, coroutine: Any) -> None:
+    A client's coroutine that the user has made a task has no steps.
+    """
+
+    def __init__(self, loop: Any, coroutine: Any, *, has_steps: bool = True) -> None:
+        self._has_steps = has_steps
         self._loop = loop
         self._program: ProgramState = loop.program
         self._coroutine = coroutine
 
     def _resume(self, method: Callable[..., Any], *arguments: Any) -> Any:
-        if not self._program.survives_step(self._coroutine):
+        if self._has_steps and not self._program.survives_step(self._coroutine):
             return None  # the task yields, and its loop never runs it again
         try:
             awaited = method(*arguments)
         except Exception as error:
             if not isinstance(error, StopIteration):
-                self._program.note_death("task", error, asyncio.current_task(self._loop))
+                task = asyncio.current_task(self._loop)
+                self._program.note_death("task", error, task, is_users=not self._has_steps)
             raise
-        self._program.survives_step(self._coroutine)
+        if self._has_steps:
+            self._program.survives_step(self._coroutine)
         return awaited
 
     def send(self, value: Any) -> Any:

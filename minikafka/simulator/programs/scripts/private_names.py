@@ -24,7 +24,8 @@ PRIVATE_NAMES = {
     "threading": "_allocate_lock _time Thread._ident Thread._target",
     "weakref": "finalize._registry",
     "aiokafka": "producer.message_accumulator.BatchBuilder.append",
-    "aiokafka.producer.message_accumulator": "MessageAccumulator._txn_manager",
+    "aiokafka.producer.message_accumulator": "MessageAccumulator._txn_manager "
+    "MessageAccumulator._batches",
     "kafka.producer.record_accumulator": "RecordAccumulator.append RecordAccumulator.config",
     "kafka": "producer.kafka.PRODUCER_CLIENT_ID_SEQUENCE producer.kafka.AtomicInteger",
     "kafka.producer": "KafkaProducer._closed",

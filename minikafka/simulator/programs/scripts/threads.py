@@ -32,8 +32,9 @@ from minikafka.simulator.programs.aio.loop import Loop
 from minikafka.simulator.programs.aio.patches import Patch
 from minikafka.simulator.programs.aio.state import ProgramState
 from minikafka.simulator.programs.aio.watchdog import is_in_debugger
-from minikafka.simulator.programs.deaths import is_kafka_error
+from minikafka.simulator.programs.deaths import is_called_by_user, is_kafka_error
 from minikafka.simulator.programs.sqlite_locks import opener
+from minikafka.support.origins import package_of
 
 SWITCHES_AT_ONCE, LONGEST_REST_S = 200, 0.25
 """After so many switches at one instant, the threads rest. So a busy loop cannot stop the clock."""
@@ -394,6 +395,7 @@ def is_teardown(error: BaseException, program: ProgramState) -> bool:
 def _start(me: Strand, thread: threading.Thread) -> None:
     if thread in me.threads.strands:
         raise RuntimeError("threads can only be started once")
+    is_users = is_called_by_user()
 
     def run() -> None:
         try:
@@ -403,7 +405,7 @@ def _start(me: Strand, thread: threading.Thread) -> None:
         except BaseException as error:  # it ends this thread, and not the process
             if isinstance(error, KeyboardInterrupt) or is_teardown(error, me.threads.program):
                 raise
-            me.threads.program.note_death("thread", error)
+            me.threads.program.note_death("thread", error, is_users=is_users)
             details = type(error), error, error.__traceback__, thread
             threading.excepthook(threading.ExceptHookArgs(details))
 
@@ -424,7 +426,8 @@ def _fail(me: Strand, future: Any, exception: Any, real: Any = Future.set_except
     A loop over several results ends at the first error, so that one stands for all of its kind.
     """
     if not hasattr(future, "is_unwanted"):
-        death = future.death = me.threads.program.note_death("job", exception)
+        is_job = package_of(sys._getframe(2).f_globals) == "concurrent"
+        death = future.death = me.threads.program.note_death("job", exception, is_users=is_job)
         origin = future.origin = type(exception).__name__, death.line
         checked = me.threads.checked_errors
         death.is_unhandled = lambda: origin not in checked

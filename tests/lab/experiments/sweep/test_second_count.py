@@ -169,7 +169,8 @@ class Shop:
         started = min(self.acknowledged.values())
         counted = {number: time for number, time in enumerate(self.arrived) if time >= started}
         times = [ends[number] - time for number, time in counted.items() if number in ends]
-        limit = 2 * max(times)
+        latest = sorted((ends[it], ends[it] - counted[it]) for it in counted.keys() & ends.keys())
+        limit = 2 * max(time for _, time in latest[-50:])
         for number in counted.keys() - ends.keys():
             wait = self.sim.now - counted[number]
             times.append(inf if number in never or wait > limit else wait)

@@ -96,13 +96,14 @@ def test_a_program_whose_name_begins_with_feed_is_not_taken_for_it():
 
 
 def test_a_right_script_passes_and_the_verdict_lists_what_was_tried(shop):
-    handler = "import signal\nsignal.signal(signal.SIGTERM, lambda *_: signal.Signals(-1))"
+    handler = "import signal, kafka.errors\ndef end(*_): raise kafka.errors.KafkaError\n"
+    handler += "signal.signal(signal.SIGTERM, end)"
     settings = shop(handler + RIGHT, key=lambda _: "one order")
     found = search(billing, settings, seeds=[4, 7], workers=1)
     assert not found, found
     assert "1 SIGTERM at a step" in found.tried and "2 kill with three partitions" in found.tried
     assert "nothing else" in found.tried and "lines of shop.py: " in found.tried
-    assert "After SIGTERM, shop-1 ended with ValueError" in found.tried
+    assert "After SIGTERM, shop-1 ended with KafkaError" in found.tried
 
 
 @pytest.mark.release
