@@ -23,7 +23,6 @@ from minikafka.simulator.arrivals import Arrivals
 from minikafka.simulator.event_limit import counted, events_left
 from minikafka.simulator.interrupts import Interrupt
 from minikafka.simulator.programs.loop_guard import Deadlock
-from minikafka.simulator.programs.real_sleep import SleepWatch, current_watch
 from minikafka.trace import NO_CAUSE, Trace, warn_caller
 
 SCHEDULED_CALL = object()
@@ -35,8 +34,6 @@ LONG_WAIT = "this call has waited for a virtual hour, and may never end; give it
 
 class Clock:
     """The simulator's time and its future events. It knows nothing about Kafka or networks."""
-
-    _listener: Any = None  # from `listen` until it has closed, and its error has been raised
 
     def __init__(self, trace: Trace | None) -> None:
         self.now = 0
@@ -67,15 +64,9 @@ class Clock:
             for at, _, _, message, _ in self._heap
         )
 
-    def _watching_sleep(
-        self, function: object = None, refusal: str = ""
-    ) -> AbstractContextManager[None]:
-        """A block for the user's code. While the simulator listens, its time is real anyway."""
-        watch = current_watch.get()
-        is_watched = watch is not None and watch.sim() is self and watch.refusal == refusal
-        return (
-            nullcontext() if is_watched or self._listener else SleepWatch(self, function, refusal)
-        )
+    def _watching_sleep(self, function: object = None) -> AbstractContextManager[None]:
+        """A block for the user's code, in which a simulator takes care of `time.sleep`."""
+        return nullcontext()
 
     def _run_to(self, deadline: int, done: Callable[[], bool] | None) -> bool:
         """Run the events until `done()` is true. Returns False if the deadline comes first."""

@@ -30,6 +30,7 @@ a constant (network.py).
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 from importlib import import_module
 from math import inf
@@ -75,6 +76,7 @@ from minikafka.simulator.programs.failures import Failures
 from minikafka.simulator.programs.loop_guard import Deadlock as Deadlock
 from minikafka.simulator.programs.loop_guard import Idleness
 from minikafka.simulator.programs.process import Process
+from minikafka.simulator.programs.real_sleep import SleepWatch, current_watch
 from minikafka.simulator.replay.recording import Recording, recorded
 from minikafka.simulator.servers import ServerMachines
 from minikafka.simulator.snapshot import Snapshot
@@ -144,6 +146,7 @@ class Simulator(Transport):
     trace: Trace | MaybeNone
     _is_virtual = True
     """A simulation has no effect on the outside world, even at exit."""
+    _listener: Any = None  # from `listen` until it has closed, and its error has been raised
     _must_repeat = False  # whether a story is being played
     _trusts_killed_logs = False  # as Kafka; a search for bugs also tests what real brokers do
 
@@ -769,6 +772,15 @@ class Simulator(Transport):
 
         table = reads_table(self._recorded_trace())
         return as_text(table) if text else table
+
+    def _watching_sleep(
+        self, function: object = None, refusal: str = ""
+    ) -> AbstractContextManager[None]:
+        """While the simulator listens, its time is real anyway."""
+        watch = current_watch.get()
+        if self._listener or (watch and watch.sim() is self and watch.refusal == refusal):
+            return nullcontext()
+        return SleepWatch(self, function, refusal)
 
     def _recorded_trace(self) -> Trace:
         if self.trace is None:

@@ -8,12 +8,15 @@ A recording (replay/recording.py) stores only these names, because a fork has it
 from __future__ import annotations
 
 from itertools import product
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from minikafka.engine.client.facade import Facade
 from minikafka.node import Host
 from minikafka.simulator.programs.process import Process
 from minikafka.trace import unknown, warn_caller
+
+if TYPE_CHECKING:
+    from minikafka.simulator.simulator import Simulator
 
 
 class Client(Protocol):
@@ -44,7 +47,7 @@ def name_of(sim: Any, target: Target) -> str:
     return str(owner.name)
 
 
-def ends_of(sim: Any, *targets: Target) -> list[tuple[str, ...]]:
+def ends_of(sim: Simulator, *targets: Target) -> list[tuple[str, ...]]:
     """Each combination of the places in the network that these targets mean."""
     names = [name_of(sim, each) for each in targets]
     check(sim, *names)

@@ -24,7 +24,7 @@ from minikafka.trace import NO_CAUSE
 
 if TYPE_CHECKING:
     from minikafka.simulator.programs.process import _Run
-    from minikafka.simulator.transport import Transport
+    from minikafka.simulator.simulator import Simulator
 
 HELD = "task", "job", "child", "main thread"
 """These keep their exception, for the program to ask for it or to end with it."""
@@ -41,7 +41,7 @@ class _Failure(NamedTuple):
 class Failures:
     """The exceptions of one simulator that may yet fail its run."""
 
-    def __init__(self, sim: Transport) -> None:
+    def __init__(self, sim: Simulator) -> None:
         self.is_judged = False
         """Whether somebody reads the programs' exceptions after the run."""
         self.open: list[_Failure] = []

@@ -13,10 +13,13 @@ import time
 from contextvars import ContextVar
 from functools import lru_cache, partial
 from inspect import unwrap
-from typing import Any
+from typing import TYPE_CHECKING, Any
 from weakref import ref
 
 from minikafka.support.origins import package_of, users_modules, variables_of
+
+if TYPE_CHECKING:
+    from minikafka.simulator.simulator import Simulator
 
 Name = tuple[dict[str, Any], str]
 
@@ -55,17 +58,19 @@ class SleepWatch:
     It leaves a mock in place, even one that the code has set. `Patches` would remove that one.
     """
 
-    def __init__(self, sim: Any, function: Any = None, refusal: str = "") -> None:
+    def __init__(self, sim: Simulator, function: object = None, refusal: str = "") -> None:
         while isinstance(function, partial):
             function = function.func
         self.sim = ref(sim)  # a killed program's tasks keep their context for ever
         self.refusal = refusal
-        own = getattr(unwrap(function), "__globals__", None)  # a worker has them in no module
+        # In a worker, the function's variables are in no module.
+        own = getattr(unwrap(function) if callable(function) else None, "__globals__", None)
         own = variables_of(sys.modules.get("__main__")) if own is None else own
         self._names = [(vars(time), "sleep"), *_names_in(own), *_users_names(len(sys.modules))]
 
     def sleep(self, ms: float) -> None:
-        sim: Any = self.sim()
+        sim = self.sim()
+        assert sim is not None
         if refusal := self.refusal or (sim._is_sleeping_in_call and OVERLAP):
             error = RuntimeError(refusal.format(ms=ms))
             sim._failures.add_mistake(error)  # the code may catch it

@@ -219,13 +219,14 @@ def test_a_topics_change_is_a_fault_only_after_a_program_has_started(is_setup):
 
 @pytest.mark.parametrize("is_killed", [False, True])
 def test_a_fault_excuses_a_childs_error_only_if_it_kills_the_parent(is_killed):
-    async def parent(app):
-        await app.sleep(500)
-        app.spawn(fail)
-        await app.sleep(9_000)
-
     def story(sim):
-        sim.broker()
+        async def parent(app):
+            await app.sleep(500)
+            if broker.is_paused:
+                app.spawn(fail)
+            await app.sleep(9_000)
+
+        broker = sim.broker()
         sim.process(parent, "shop")
         sim.run(1_000)
 
