@@ -395,7 +395,7 @@ def test_a_table_without_a_key_is_never_published(postgres, capture):
 
 def test_a_quiet_slot_moves_on(postgres, capture):
     postgres("CREATE TABLE t (id int PRIMARY KEY)")
-    with capture(slot_name="quiet") as reader:
+    with capture(slot_name="quiet", table_exclude_list="public.other") as reader:
         reader.poll()
         postgres("CREATE TABLE other AS SELECT generate_series(1, 1000)")
         [(end,)] = postgres("SELECT pg_current_wal_flush_lsn()")

@@ -58,9 +58,8 @@ def grade(
 ) -> None:
     """Run each student's notebook, and write a CSV file with a point for each accepted exercise.
 
-        grade(["workshop.send", "workshop.read"])
-
-    **Submitted code runs with your rights.** See docs/teaching.md#grade-submitted-notebooks.
+    **Submitted code runs with your rights.** See docs/teaching.md#grade-submitted-notebooks for an
+    example.
 
     - `exercises`: the ids to grade. A dict also gives each answer's variable, which is checked
       after the last cell if the notebook has no `check` for that exercise.

@@ -57,6 +57,7 @@ def failure(sim, program):
     return str(process.error)
 
 
+@pytest.mark.usefixtures("expected_failures")
 @pytest.mark.parametrize(
     "right", ["read configs", "read offsets", "read status", "write configs", "write status"]
 )
@@ -93,6 +94,7 @@ def counting():
     return builder.program("app", commit_interval_ms=500, **login("ann"))
 
 
+@pytest.mark.usefixtures("expected_failures")
 @pytest.mark.parametrize("topic", ["app-", "out"])
 def test_streams_stops_if_it_may_not_write(topic):
     assert topic in failure(cluster_that_denies("write", topic), counting())

@@ -239,6 +239,7 @@ def test_a_callback_must_not_wait(world: World, name: str) -> None:
     assert "must not block" in str(problems[0])
 
 
+@pytest.mark.usefixtures("expected_failures")
 @pytest.mark.parametrize("error", [ValueError("the caller's mistake"), SystemExit(1)])
 def test_a_callback_that_fails_harms_nobody(world: World, error: BaseException) -> None:
     producer = world.producer(linger_ms=0)

@@ -34,7 +34,12 @@ from typing import TYPE_CHECKING, Any
 from minikafka.engine.broker.member import Member
 from minikafka.engine.program import AsyncioProgram
 from minikafka.lab.experiments.findings.count_work import LONG_PATIENCE_MS, counting
-from minikafka.lab.experiments.findings.exceptions import crashes, first_failure, reporting_failures
+from minikafka.lab.experiments.findings.exceptions import (
+    crashes,
+    first_failure,
+    in_background,
+    reporting_failures,
+)
 from minikafka.lab.experiments.findings.traffic import last_arrivals_ms
 from minikafka.lab.experiments.findings.verdicts import WORK, explained, harms_of_work
 from minikafka.lab.experiments.findings.verdicts import Harm as Harm
@@ -423,10 +428,8 @@ def _judge(trial: Trial, acts: Iterable[str | Act]) -> tuple[Finding, Simulator]
     trial = replace(trial, acts=parse_acts(acts))
     sim, was_clear = rehearsal, harm is None
     if trial.acts:
-        sim, later_harm, _ = trial.play()
-        harm = later_harm or (
-            harm if harm and harm.kind == "failed" else None
-        )  # a kill may hide it
+        sim, harm, _ = trial.play()
+        harm = harm or next(in_background(rehearsal), None)  # a kill may have hidden it
     check_acts(trial.acts, sim, rehearsal.now if harm else None)
     if harm:
         harm = check_libraries(replace(trial, acts=()), rehearsal, harm, was_clear)

@@ -238,6 +238,7 @@ def test_each_order_counts_once_despite_null_values_and_a_long_outage(name: str)
             for number, order in enumerate(ODD, first_number):
                 shop.send("orders", order, key=b"%d" % number).result()
 
+    sim.expect(mk.KafkaError)
     process = sim.process(collect if name == "collect" else program)
     sim.run(5_000)
     sell(first_number=0)

@@ -32,6 +32,7 @@ def assert_refused(process, server):
         server.accept()
 
 
+@pytest.mark.usefixtures("expected_failures")
 @pytest.mark.parametrize(
     "text",
     [
@@ -47,6 +48,7 @@ def test_a_script_cannot_connect(run, server, text):
     assert psycopg.connect is connect
 
 
+@pytest.mark.usefixtures("expected_failures")
 def test_an_asyncio_program_cannot_connect(server):
     async def main(servers):
         connect(url_of(server))
@@ -58,6 +60,7 @@ def test_an_asyncio_program_cannot_connect(server):
     assert_refused(process, server)
 
 
+@pytest.mark.usefixtures("expected_failures")
 def test_the_real_driver_in_modules_is_allowed(run, server):
     url = url_of(server).replace("127.0.0.1", "localhost")
     server.close()

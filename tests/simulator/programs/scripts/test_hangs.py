@@ -55,6 +55,7 @@ WAITS = {
 }
 
 
+@pytest.mark.usefixtures("expected_failures")
 @pytest.mark.real_time
 @pytest.mark.parametrize("catch", ["except KeyError", "except Exception", "except"])
 @pytest.mark.parametrize("name", WAITS)
@@ -82,6 +83,7 @@ def error_of(main):
     return str(process.error)
 
 
+@pytest.mark.usefixtures("expected_failures")
 @pytest.mark.real_time
 def test_an_asyncio_program_cannot_wait_either(impatient):
     async def main(servers):
@@ -175,6 +177,7 @@ def test_uvloop_is_simulated(run, start):
     assert asyncio.get_event_loop_policy() is policy
 
 
+@pytest.mark.usefixtures("expected_failures")
 @pytest.mark.real_time
 def test_a_real_uvloop_is_refused_and_works_afterwards(run, monkeypatch):
     import uvloop

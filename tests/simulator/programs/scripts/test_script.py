@@ -493,6 +493,7 @@ def test_a_thread_that_retries_does_nothing_after_the_exit(run, capsys, handler)
     assert notes_of(run(text)) == [] and "Traceback" not in capsys.readouterr().err
 
 
+@pytest.mark.usefixtures("expected_failures")
 @pytest.mark.real_time
 @pytest.mark.parametrize(
     ("line", "words"),
