@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from minikafka.engine.admin import NewTopic
-from minikafka.simulator.replay.fault_phrases import ACTS, FOR_LINKS, Act
+from minikafka.simulator.replay.fault_phrases import ACTS, FOR_LINKS, FOR_MESSAGES, Act
 from minikafka.simulator.replay.stories import play
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.replay import Take, failover, name_of, replay
@@ -37,6 +37,10 @@ def test_an_act_changes_nothing_before_it() -> None:
 def test_a_token_opens_the_same_moment(what: str) -> None:
     take = Take(name_of(racked), 3, (Act(2_500, what, 1, 2), Act(2_900, "mend", 1)), 3_000)
     assert Take.parse(str(take)) == take
+    if what in FOR_MESSAGES:
+        with pytest.raises(ValueError, match="not in flight"):
+            replay(str(take))
+        return
     sim, again = replay(str(take)), play(racked, 3, take.acts, 3_000)
     assert sim.now == 3_000_000
     assert sim.trace is not None and again.trace is not None

@@ -68,6 +68,7 @@ def test_a_program_is_one_node(theatre: Theatre) -> None:
     assert "KeyError(" in theatre.svg() and "<b>" not in theatre.svg()
 
 
+@pytest.mark.usefixtures("expected_failures")
 @pytest.mark.slow
 def test_a_fork_is_the_run_from_time_0() -> None:
     acts = [f"3 s: kill program {NAME}", f"3.5 s: restart program {NAME}"]

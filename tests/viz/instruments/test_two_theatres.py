@@ -173,16 +173,20 @@ def test_they_stand_beside_each_other_where_there_is_room(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("compare", [TwoTheatres, twins])
-def test_an_act_must_be_possible_in_one_of_the_runs(compare: Any) -> None:
+def test_an_act_must_be_possible(compare: Any) -> None:
     def idle(sim: Any, brokers: int) -> None:
         for _ in range(brokers):
             sim.broker()
         sim.run(100)
 
-    compare(idle, {"brokers": 0}, {"brokers": 1}, acts=["50k1"])
+    if compare is twins:  # unlike a picture, its numbers would not show that one side was spared
+        with pytest.raises(ValueError, match="the nodes are"):
+            compare(idle, {"brokers": 0}, {"brokers": 1}, acts=["50k1"])
+    else:
+        compare(idle, {"brokers": 0}, {"brokers": 1}, acts=["50k1"])
     for act, error in (("50k9", "the nodes are"), ("9000k1", "too late")):
         with pytest.raises(ValueError, match=error):
-            compare(idle, {"brokers": 0}, {"brokers": 1}, acts=[act])
+            compare(idle, {"brokers": 1}, {"brokers": 1}, acts=[act])
 
 
 def test_a_producer_with_acks_1_stays_with_the_former_leader(both: TwoTheatres) -> None:

@@ -101,6 +101,7 @@ def test_a_span_tells_its_own_kills_and_the_one_before_its_repeats(draw):
     assert "killed" not in draw(sim, since_ms=killed_ms + 2_000).svg()
 
 
+@pytest.mark.usefixtures("expected_failures")
 @on_both
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize("ending", [lambda: None, lambda: 1 / 0], ids=["ends", "fails"])
