@@ -351,7 +351,8 @@ def test_a_participant_gets_help_with_mistakes_and_can_stop_a_loop(browser, serv
     page.keyboard.press("Shift+Enter")
     assert "Python has stopped" in participant.press("Stop")
     assert "hello" in participant.run('check = None\nprint("hello")')
-    assert "takes one order" in participant.solve("send", {'b"tea"': '[b"tea", b"bun"]'})
+    several = {"""b"tea")  # the topic, and the record's value""": '[b"tea", b"bun"])'}
+    assert "takes one order" in participant.solve("send", several)
     assert "accepted" in participant.solve("send")
 
     page.keyboard.press("Escape")

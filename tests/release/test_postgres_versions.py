@@ -98,13 +98,12 @@ def test_a_named_table_is_refused_and_stays_writable(server):
             assert can_write(made.db)
 
 
-def test_the_other_tables_are_captured(server, caplog):
+def test_a_later_table_with_rows_fails_the_task_and_stays_writable(server):
     other = "CREATE TABLE other (id int PRIMARY KEY); INSERT INTO other VALUES (7)"
     with capture(server, other, {}) as made:
         assert made.ops() == [("r", 7)]
         made.db(f"{VIRTUAL}; INSERT INTO other VALUES (8)")
-        assert made.ops() == [("c", 8)]
-        assert CAUSE in caplog.text and "so it is left out" in caplog.text
+        fails(made, CAUSE)
         assert can_write(made.db)
 
 
