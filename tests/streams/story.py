@@ -121,7 +121,7 @@ class Story:
             case "close" if process.alive:
                 self.program[process.name].close()
                 sim.call_later(length_ms, lambda: process.alive or process.restart())
-            case "pause":
+            case "pause" if process.alive:
                 process.pause()
                 sim.call_later(length_ms, process.resume)
             case "cut":
