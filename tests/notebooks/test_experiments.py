@@ -127,7 +127,7 @@ def rebalances(slow_ms):
     waits_s = defaultdict(list)
     names = run("rebalance", "slow_ms=10_000", f"slow_ms={slow_ms}")
     assert [each.type for each in names["chart"].data] == ["bar", "bar"]
-    for row in names["rows"]:
+    for row in names["waits"]:
         waits_s[row["protocol"], row["partition"]].append(row["longest wait, s"])
     for (protocol, partition), values in waits_s.items():
         line = f"\n| {slow_ms:,} | {protocol} | {partition} | {summary(values)} |"
@@ -166,7 +166,7 @@ def test_the_new_member_takes_one_of_the_quick_members_two_partitions(protocol):
 
 def adapted(story, changes, **settings):
     """One run of a story in which each key of `changes` is replaced by its value."""
-    code = re.split(r"\n(?:settings|rows) =", code_of(story))[0]
+    code = re.split(r"\n(?:settings|ranges|rows) =", code_of(story))[0]
     for old, new in changes.items():
         assert old in code
         code = code.replace(old, new)
@@ -263,7 +263,7 @@ def elections(changes, ranges):
         code = code.replace(old, new)
     exec(code, names := {"__name__": "cell"})
     times_ms = defaultdict(list)
-    for row in names["rows"]:
+    for row in names["elections"]:
         times_ms[row["longest_ms"]].append(100 * row["no_quorum_s"])
     return times_ms
 
@@ -275,7 +275,8 @@ def test_an_election_needs_randomness():
     assert max(curves_ms["150 to 150 ms"].y) == 0
     medians = {}
     for longest_ms in 155, 200, 300:
-        times = [100 * it["no_quorum_s"] for it in names["rows"] if it["longest_ms"] == longest_ms]
+        runs = [it for it in names["elections"] if it["longest_ms"] == longest_ms]
+        times = [100 * it["no_quorum_s"] for it in runs]
         medians[longest_ms] = median(times)
         ours = f"{median(times):,.0f} ({min(times):,.0f} to {max(times):,.0f})"
         assert f"| 150 to {longest_ms} | {ours} |" in TEXT, "copy this into the table"

@@ -53,7 +53,7 @@ from minikafka.lab.experiments.search.source_export import Script
 from minikafka.lab.experiments.search.summary import Report, describe, warnings_of
 from minikafka.lab.experiments.search.three_partitions import THREE_PARTITIONS, rehearse_wider
 from minikafka.lab.experiments.tracebacks import with_short_traceback
-from minikafka.node import MS
+from minikafka.node import MS, NEVER
 from minikafka.ruleset import RuleError, Rules, RuleSet
 from minikafka.simulator.account.totals import ACKS_0_NOTE, Tally
 from minikafka.simulator.hardware import Link, links_of
@@ -430,7 +430,8 @@ def _judge(trial: Trial, acts: Iterable[str | Act]) -> tuple[Finding, Simulator]
     if trial.acts:
         sim, harm, _ = trial.play()
         harm = harm or next(in_background(rehearsal), None)  # a kill may have hidden it
-    check_acts(trial.acts, sim, rehearsal.now if harm else None)
+    usual_end = rehearsal.now if was_clear else NEVER  # harm may have ended the rehearsal too
+    check_acts(trial.acts, sim, usual_end if harm else None)
     if harm:
         harm = check_libraries(replace(trial, acts=()), rehearsal, harm, was_clear)
     tried = f"Tried seed {trial.seed} with {len(trial.acts)} acts, and nothing else."

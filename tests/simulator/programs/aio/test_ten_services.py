@@ -134,7 +134,7 @@ RIGHT = (
 )
 OURS = remembers_in_memory, commits_in_poll, keeps_its_offset_in_the_database
 STALE_TWICE = (
-    *("5.887 s: kill broker-3", "6.511 s: kill program billing at step 7"),
+    "5.887 s: kill broker-3",
     *("6.517 s: power off broker-1", "6.52 s: repair broker-3", "6.54 s: isolate program billing"),
     *("6.626 s: repair program billing", "6.644 s: repair broker-1"),
 )
