@@ -12,6 +12,7 @@ restarts, although the search has killed only that broker.
 from __future__ import annotations
 
 import asyncio
+import math
 import re
 import selectors
 import socket
@@ -129,7 +130,8 @@ def _look_up(host: str, port: int, *_: object, **__: object) -> list[tuple[Any, 
 
 class Selector(selectors.SelectSelector):
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
-        _threads().wait(self._ready, timeout)
+        # Round up to whole ms, as epoll does. kafka-python's backoff is many waits of a few µs.
+        _threads().wait(self._ready, timeout and math.ceil(timeout * 1_000) / 1_000)
         return self._ready()
 
     def _ready(self) -> list[tuple[selectors.SelectorKey, int]]:
