@@ -12,11 +12,12 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Callable
+from itertools import product
 from typing import TYPE_CHECKING, Any
 
 from minikafka.engine.consumer.config import ConsumerConfig
 from minikafka.node import Node
-from minikafka.simulator import cuts
+from minikafka.simulator import cuts, targets
 from minikafka.simulator.machine import ProcessHost, SimulatedHost
 
 if TYPE_CHECKING:
@@ -71,6 +72,21 @@ class ClientNames:
         if host._place not in places and client_id in self._sim.network._named:
             cuts.copy_faults(self._sim, next(iter(places), client_id), host._place)
         places[host._place] = None
+
+    def ends_of(self, *ends: targets.Target) -> list[tuple[str, ...]]:
+        """Each combination of the places in the network that these targets mean."""
+        network = self._sim.network
+        names = [targets.name_of(self._sim, each) for each in ends]
+        targets.check(self._sim, *names)
+        choices = []
+        for target, name in zip(ends, names, strict=True):
+            if target == name:
+                network._named.add(name)
+                choices.append(self.places_of(name))
+            else:
+                network._named.discard(name)
+                choices.append([network._place(name)])
+        return [*product(*choices)]
 
     def places_of(self, name: str) -> list[str]:
         """The places in the network that a name means. A client id means all its clients."""

@@ -11,7 +11,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from minikafka.simulator import targets
 from minikafka.simulator.replay.recording import recorded
 from minikafka.simulator.targets import Target
 
@@ -19,13 +18,13 @@ type Simulator = Any  # its file imports this one
 
 
 def cut(sim: Simulator, source: Target, target: Target, *, both_ways: bool) -> None:
-    for ends in targets.ends_of(sim, source, target):
+    for ends in sim._clients.ends_of(source, target):
         block(sim, *ends, both_ways=both_ways)
 
 
 def isolate(sim: Simulator, target: Target) -> None:
     servers = {host.name: host for host in sim._hosts.values()}
-    for (name,) in targets.ends_of(sim, target):
+    for (name,) in sim._clients.ends_of(target):
         if name in servers:
             others = [it.name for it in sim._servers.of(servers[name].cluster) if it.name != name]
         else:
@@ -41,7 +40,7 @@ def isolate(sim: Simulator, target: Target) -> None:
 
 
 def heal(sim: Simulator, ends: Sequence[Target]) -> None:
-    for names in targets.ends_of(sim, *ends):
+    for names in sim._clients.ends_of(*ends):
         _unblock(sim, names)
 
 

@@ -176,7 +176,7 @@ class Simulator(Transport):
         """How many nodes have started under each name. Each of them draws its own random ids."""
         self._calendar = Calendar()
         links._name_of = partial(targets.name_of, self)
-        links._ends_of = partial(targets.ends_of, self)
+        links._ends_of = self._clients.ends_of
 
         # The user's code.
         self.processes: dict[str, Process] = {}

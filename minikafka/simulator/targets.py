@@ -7,16 +7,12 @@ A recording (replay/recording.py) stores only these names, because a fork has it
 
 from __future__ import annotations
 
-from itertools import product
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
 from minikafka.engine.client.facade import Facade
 from minikafka.node import Host
 from minikafka.simulator.programs.process import Process
 from minikafka.trace import unknown, warn_caller
-
-if TYPE_CHECKING:
-    from minikafka.simulator.simulator import Simulator
 
 
 class Client(Protocol):
@@ -45,21 +41,6 @@ def name_of(sim: Any, target: Target) -> str:
     if owner._sim is not sim:
         raise ValueError(f"{owner.name} belongs to another simulator, perhaps of an earlier cell")
     return str(owner.name)
-
-
-def ends_of(sim: Simulator, *targets: Target) -> list[tuple[str, ...]]:
-    """Each combination of the places in the network that these targets mean."""
-    names = [name_of(sim, each) for each in targets]
-    check(sim, *names)
-    choices = []
-    for target, name in zip(targets, names, strict=True):
-        if target == name:
-            sim.network._named.add(name)
-            choices.append(sim._clients.places_of(name))
-        else:
-            sim.network._named.discard(name)
-            choices.append([sim.network._place(name)])
-    return [*product(*choices)]
 
 
 def check(sim: Any, *names: str) -> None:

@@ -17,14 +17,11 @@ A search, a sweep and a theatre go on to the story's end instead, and then read 
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Callable
+from typing import NamedTuple, Protocol
 
 from minikafka.simulator.programs.deaths import Death, is_pytest_failure
 from minikafka.trace import NO_CAUSE
-
-if TYPE_CHECKING:
-    from minikafka.simulator.programs.process import _Run
-    from minikafka.simulator.simulator import Simulator
 
 HELD = "task", "job", "child", "main thread"
 """These keep their exception, for the program to ask for it or to end with it."""
@@ -32,10 +29,38 @@ HELD = "task", "job", "child", "main thread"
 type Kinds = tuple[type[BaseException], ...]
 
 
+class Simulator(Protocol):
+    """What this file needs of simulator.py, which imports it."""
+
+    now: int
+    _first_fault_at: int
+    _is_advancing: bool
+
+    @property
+    def _listener(self) -> object: ...
+
+    def _push(
+        self, time: int, action: Callable[..., object], message: None, cause: int
+    ) -> None: ...
+
+
+class Run(Protocol):
+    """One run of a process (process.py)."""
+
+    name: str
+    state: str
+    ended_at: int
+    is_stopped: bool
+    is_restarting: bool
+
+    @property
+    def is_latest(self) -> bool: ...
+
+
 class _Failure(NamedTuple):
     error: BaseException
     death: Death | None = None  # with `run`, if it has happened in a process
-    run: _Run | None = None
+    run: Run | None = None
 
 
 class Failures:
@@ -59,7 +84,7 @@ class Failures:
                 errors.append(error)
         return bool(lists)
 
-    def add_from_process(self, error: BaseException, death: Death, run: _Run) -> None:
+    def add_from_process(self, error: BaseException, death: Death, run: Run) -> None:
         is_from_shutdown = run.is_stopped and not death.is_own_bug
         death.is_expected = is_from_shutdown or self._is_expected(error)
         if not (death.is_expected or self.is_judged):
@@ -101,7 +126,7 @@ class Failures:
             return True
         return self._may_follow_a_fault(death) and not run.is_latest
 
-    def _is_due(self, death: Death, run: _Run, is_timeout: bool) -> bool:
+    def _is_due(self, death: Death, run: Run, is_timeout: bool) -> bool:
         if death.kind in HELD:
             is_ignored = death.was_ignored_until(self._sim.now)
             return run.state == "ended" or is_ignored or (is_timeout and death.is_assertion)

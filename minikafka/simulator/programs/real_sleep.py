@@ -13,13 +13,11 @@ import time
 from contextvars import ContextVar
 from functools import lru_cache, partial
 from inspect import unwrap
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 from weakref import ref
 
+from minikafka.simulator.programs.failures import Failures
 from minikafka.support.origins import package_of, users_modules, variables_of
-
-if TYPE_CHECKING:
-    from minikafka.simulator.simulator import Simulator
 
 Name = tuple[dict[str, Any], str]
 
@@ -37,6 +35,16 @@ OVERLAP = (
     "as programs, or continue with `sim.call_later({ms:g}, function)`"
 )
 current_watch: ContextVar[SleepWatch | None] = ContextVar("current_watch", default=None)
+
+
+class Simulator(Protocol):
+    """What this file needs of simulator.py, which imports it."""
+
+    _failures: Failures
+    _is_advancing: bool
+    _is_sleeping_in_call: bool
+
+    def run(self, ms: float) -> None: ...
 
 
 def sleep(seconds: float, /) -> None:
