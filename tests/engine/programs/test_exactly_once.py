@@ -36,6 +36,7 @@ def committed(sim):
 
 def run_with_faults(seed, protocol, version):
     sim = world(seed)
+    sim.expect(mk.TransactionError)  # a paused instance is fenced
     if version == 1:
         sim.admin().update_features({"transaction.version": 1}, downgrade=True)
     program = partial(shout_once, protocol=protocol)
@@ -59,7 +60,6 @@ def run_with_faults(seed, protocol, version):
     return [e for e in sim.trace.of("marker") if "abort" in str(e.what).lower()]
 
 
-@pytest.mark.usefixtures("expected_failures")
 @pytest.mark.slow
 @pytest.mark.parametrize(("protocol", "version"), [("classic", 1), ("classic", 2), ("consumer", 2)])
 def test_two_instances_write_each_record_once(protocol, version):
