@@ -45,7 +45,7 @@ def rehearse(
 
     names = [name.strip() for name in topics.split(",") if name.strip()]
     if case is not None:
-        import minikafka.viz.widgets  # noqa: F401 (it says what to install, before the long work)
+        import minikafka.viz.notebook  # noqa: F401 (it says what to install, before the long work)
     if snapshot is None:
         server.override(configs)
         reach(server)

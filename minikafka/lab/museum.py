@@ -36,8 +36,8 @@ from minikafka.simulator.replay.stories import begin
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.extras import needs
 from minikafka.trace import Event
+from minikafka.viz.kit.shortened_timeouts import shortens
 from minikafka.viz.render import banners
-from minikafka.viz.shared.shortened_timeouts import shortens
 from minikafka.wire.errors import KafkaError
 from minikafka.wire.messages.end_txn import EndTxnRequest
 

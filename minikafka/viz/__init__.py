@@ -52,7 +52,7 @@ _load, _, __all__ = lazy_loader.attach_stub(__name__, __file__)
 
 def __getattr__(name: str) -> object:
     if name in __all__ and name not in ("Chart", "picture"):
-        import_module("minikafka.viz.widgets")  # it names the extra, if that is missing
+        import_module("minikafka.viz.notebook")  # it names the extra, if that is missing
     return _load(name)
 
 
@@ -64,7 +64,7 @@ def __dir__() -> list[str]:
 def _has_widgets() -> bool:
     """Whether the packages that the widgets need are installed, and new enough."""
     try:
-        import_module("minikafka.viz.widgets")
+        import_module("minikafka.viz.notebook")
     except MissingExtra:
         return False
     return True

@@ -29,11 +29,11 @@ from typing import Any
 from minikafka.simulator.listening.lock import exclusive
 from minikafka.support.escaping import escaped
 from minikafka.trace import Trace
-from minikafka.viz.scene.log_columns import Lane, LogColumns
-from minikafka.viz.scene.log_events import tell
-from minikafka.viz.shared.reassignments import NEW, REMOVED, SETTLED
-from minikafka.viz.shared.trace_index import DOWN, PAUSED, UP
-from minikafka.viz.shared.transactions import states_at
+from minikafka.viz.kit.log_columns import Lane, LogColumns
+from minikafka.viz.kit.log_events import tell
+from minikafka.viz.kit.reassignments import NEW, REMOVED, SETTLED
+from minikafka.viz.kit.trace_index import DOWN, PAUSED, UP
+from minikafka.viz.kit.transactions import states_at
 
 ROOM = 56
 """Columns for the offsets of one log. REPLICA_ROOM is for replicas, which also show a broker."""

@@ -45,8 +45,8 @@ from minikafka.simulator.replay.playback import ms_of
 from minikafka.simulator.replay.stories import Story, check_acts, play, rack_of, with_settings
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.numeric import plain
+from minikafka.viz.kit.shortened_timeouts import shortens
 from minikafka.viz.scene.scene import Scene, scene
-from minikafka.viz.shared.shortened_timeouts import shortens
 from minikafka.viz.token_imports import allow, allowed
 
 

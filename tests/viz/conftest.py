@@ -14,8 +14,8 @@ from minikafka.record.builder import BatchBuilder
 from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import NO_CAUSE, Trace
-from minikafka.viz.scene.log_columns import LogColumns
-from minikafka.viz.scene.log_events import tell
+from minikafka.viz.kit.log_columns import LogColumns
+from minikafka.viz.kit.log_events import tell
 from minikafka.wire.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
 from tests.conftest import a_browser
 

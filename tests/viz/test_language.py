@@ -12,7 +12,7 @@ pytest.importorskip("quickjs", reason="needs the lab extra")
 from drawings import language
 
 from minikafka.viz.render import theme
-from minikafka.viz.render.linker import WIDGETS
+from minikafka.viz.render.linker import KIT
 
 from .widths import text_width
 
@@ -27,7 +27,7 @@ def test_its_tokens_are_those_of_the_theme() -> None:
 
 def test_every_sign_is_drawn_in_the_picture() -> None:
     """language.js uses everything in glyphs.js, so the page shows the whole language."""
-    glyphs = (WIDGETS / "glyphs.js").read_text(encoding="utf-8")
+    glyphs = (KIT / "glyphs.js").read_text(encoding="utf-8")
     figure = language.SOURCE.read_text(encoding="utf-8")
     signs = set(re.findall(r"^(?:export )?function (\w+)\(p,", glyphs, re.MULTILINE)) - {"callOuts"}
     drawn = signs - {"arrowHead", "heartbeat"}  # these are parts of a line and of a broker

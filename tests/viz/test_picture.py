@@ -9,9 +9,9 @@ import pytest
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Trace
 from minikafka.viz import picture
+from minikafka.viz.kit.log_columns import ABSENT, Lane, LogColumns
+from minikafka.viz.kit.log_events import tell
 from minikafka.viz.picture import story_picture
-from minikafka.viz.scene.log_columns import ABSENT, Lane, LogColumns
-from minikafka.viz.scene.log_events import tell
 
 from .conftest import cluster, host, write_alone
 

@@ -11,8 +11,8 @@ from minikafka import tiny, viz
 from minikafka.engine.client.node import ClientNode
 from minikafka.lab.museum import EXHIBITS
 from minikafka.simulator.machine import SimulatedHost
+from minikafka.viz.kit.shortened_timeouts import SHORTENED
 from minikafka.viz.replay import STORIES
-from minikafka.viz.shared.shortened_timeouts import SHORTENED
 from tests.viz.views.test_view import VIEWS
 
 PICTURES = {each.__name__: each for each in (*VIEWS, viz.GroupView)}

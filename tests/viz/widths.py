@@ -1,4 +1,4 @@
-"""Estimates text width the same way as the pictures do (widgets/drawing.js)."""
+"""Estimates text width the same way as the pictures do (kit/drawing.js)."""
 
 from __future__ import annotations
 

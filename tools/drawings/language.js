@@ -4,7 +4,7 @@
 //     signs ▭▭▭▭▭▭      one cell for each
 //           ▭▭▭▭▭▭
 
-import { Picture, wrapped } from "../../minikafka/viz/widgets/drawing.js";
+import { Picture, wrapped } from "../../minikafka/viz/kit/drawing.js";
 import {
   badge,
   ballot,
@@ -36,7 +36,7 @@ import {
   transactionBox,
   transactionSign,
   whoLook,
-} from "../../minikafka/viz/widgets/glyphs.js";
+} from "../../minikafka/viz/kit/glyphs.js";
 
 const IDEAS = [
   ["Written", "write", "producers, open batches, new writes", "a nib: points out or down"],

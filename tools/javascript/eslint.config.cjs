@@ -19,7 +19,7 @@ module.exports = [
   },
   {
     // Teachers change these pictures, so their code stays in short, named steps.
-    files: ["**/viz/views/**/*.js"],
+    files: ["**/viz/{views,theatre}/**/*.js", "**/viz/kit/{view,minikafka}*.js"],
     rules: { "no-nested-ternary": "error", complexity: ["error", 12], "max-lines-per-function": ["error", 35] },
   },
   { files: ["**/mount.js"], languageOptions: { sourceType: "script" } },

@@ -121,7 +121,7 @@ def _tolerance(within: float) -> float:
 
 
 def _described(shown: object) -> str:
-    from minikafka.viz.widgets import boxes
+    from minikafka.viz.notebook import boxes
 
     return boxes.text_of(shown) or str(shown)
 

@@ -32,7 +32,7 @@ USUAL = (
 
 
 class Fact(NamedTuple):
-    kind: str  # such as "paused" or "no majority"; viz/views/stall_words.py has the words for each
+    kind: str  # such as "paused" or "no majority"; viz/kit/stall_words.py has the words for each
     nodes: tuple[str, ...] = ()
     name: str = ""  # of a partition, an API or an error
 

@@ -2,15 +2,15 @@
 //
 // Each step of a panel's own film is a step here too. It has the `positions` of all panels at that time.
 
-import { element, Picture, shortened } from "../widgets/drawing.js";
+import { element, Picture, shortened } from "../kit/drawing.js";
 import batching from "../views/batching/batching.js";
 import fetching from "../views/fetching/fetching.js";
 import groups from "../views/groups/groups.js";
 import offsets from "../views/offsets/offsets.js";
 import segments from "../views/segments/segments.js";
-import { direct, momentOf } from "../views/view.director.js";
-import { drawingOf, moduleOf, View } from "../views/view.js";
-import { between, partOf } from "../views/view.shapes.js";
+import { direct, momentOf } from "../kit/view.director.js";
+import { drawingOf, moduleOf, View } from "../kit/view.js";
+import { between, partOf } from "../kit/view.shapes.js";
 
 const MODULES = { batching, fetching, groups, offsets, segments };
 const NAME = { tall: 26, baseline: 17, size: 14 };

@@ -10,11 +10,11 @@ from minikafka.simulator.simulator import Simulator
 from minikafka.support.escaping import escaped
 from minikafka.trace import Trace
 from minikafka.viz.comparisons.comparison import Comparison, panel_of
+from minikafka.viz.kit.run import counted, listed, simulator_of
 from minikafka.viz.views.groups.costs import GroupCost
 from minikafka.viz.views.groups.scenario import PROTOCOLS, WARM_UP_MS, GroupAct, GroupRun
 from minikafka.viz.views.groups.times import Times
 from minikafka.viz.views.groups.widget import Groups
-from minikafka.viz.views.run import counted, listed, simulator_of
 
 TOUR = ((2_500, "join", "C"), (8_000, "kill", "B"), (9_500, "join", "D"), (16_000, "slow", "A"))
 

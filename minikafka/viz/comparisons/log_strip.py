@@ -9,13 +9,13 @@ from minikafka.simulator.simulator import Simulator
 from minikafka.support.escaping import escaped
 from minikafka.trace import Trace
 from minikafka.viz.comparisons.comparison import Comparison, panel_of
+from minikafka.viz.kit.log_events import tell
+from minikafka.viz.kit.run import Run, counted, left_out, paragraph, simulator_of
+from minikafka.viz.kit.waiting import empty_text
+from minikafka.viz.notebook.base import unopened
 from minikafka.viz.picture import story_picture
-from minikafka.viz.scene.log_events import tell
 from minikafka.viz.views.offsets.widget import Offsets
-from minikafka.viz.views.run import Run, counted, left_out, paragraph, simulator_of
 from minikafka.viz.views.segments.widget import Segments
-from minikafka.viz.views.waiting import empty_text
-from minikafka.viz.widgets.base import unopened
 
 MOST_TOPICS = 3
 MOST_LOGS = 4

@@ -8,10 +8,10 @@ from typing import Any
 from minikafka.node import MS
 from minikafka.ruleset import Rules
 from minikafka.viz.comparisons.comparison import Comparison, Panel
+from minikafka.viz.kit.run import counted, duration
+from minikafka.viz.kit.timing import TimedView
 from minikafka.viz.views.batching.widget import Batching
 from minikafka.viz.views.fetching.widget import Fetching
-from minikafka.viz.views.run import counted, duration
-from minikafka.viz.views.timing import TimedView
 from minikafka.viz.workload.arrivals import Arrivals
 from minikafka.viz.workload.measurements import Compared, Measured, measure
 from minikafka.viz.workload.trial import DEFAULTS, FETCHING, MACHINES, Trial, run_trial, settings_of

@@ -7,8 +7,8 @@ from typing import Any
 
 from minikafka.engine.client.arguments import whole_number
 from minikafka.support.escaping import escaped
+from minikafka.viz.kit.run import Missing, counted, paragraph
 from minikafka.viz.render import javascript
-from minikafka.viz.views.run import Missing, counted, paragraph
 from minikafka.viz.views.segments.directory import Directory, ReadableFiles
 from minikafka.viz.views.segments.search import Search
 from minikafka.viz.views.segments.stored_log import StoredLog

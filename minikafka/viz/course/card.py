@@ -14,9 +14,9 @@ from typing import Any
 from ipywidgets import HTML, DOMWidget, VBox
 
 from minikafka.viz.course.widget import Question
-from minikafka.viz.widgets import cells
-from minikafka.viz.widgets.base import publish
-from minikafka.viz.widgets.saved import image_of, saved_forms
+from minikafka.viz.notebook import cells
+from minikafka.viz.notebook.base import publish
+from minikafka.viz.notebook.saved import image_of, saved_forms
 
 
 class Card(VBox):  # type: ignore[misc]

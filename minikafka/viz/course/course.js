@@ -9,8 +9,8 @@
 //
 // `still` draws the static picture. drawing.js and glyphs.js come before this file.
 
-import { button, chrome, element, glyph, kbd, Picture, plural, textWidth, withCode } from "../widgets/drawing.js";
-import { hasKernelEnded, renderer } from "../widgets/frame.js";
+import { button, chrome, element, glyph, kbd, Picture, plural, textWidth, withCode } from "../kit/drawing.js";
+import { hasKernelEnded, renderer } from "../kit/frame.js";
 
 // ---- checking answers ----------------------------------------------------------------------
 

@@ -15,10 +15,10 @@ from typing import Any
 
 import traitlets
 
+from minikafka.viz.notebook.base import Instrument
 from minikafka.viz.render.javascript import still
 from minikafka.viz.render.shapes import Picture
 from minikafka.viz.render.static import MARGIN, svg
-from minikafka.viz.widgets.base import Instrument
 
 
 class CourseWidget(Instrument, files="course"):

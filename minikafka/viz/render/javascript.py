@@ -3,7 +3,7 @@
     still("space_time", story=…, time=12, width=720)  ─►  a Picture
 
 Live and static pictures share their layout code. It is JavaScript, because the live picture has to
-be fast. It returns shapes (widgets/drawing.js), and static.py writes them as SVG.
+be fast. It returns shapes (kit/drawing.js), and static.py writes them as SVG.
 
 QuickJS is optional, because it has no wheel for some laptops. Live widgets do not need it.
 """
@@ -24,8 +24,9 @@ from minikafka.support.escaping import escaped
 from minikafka.support.extras import install_hint
 from minikafka.viz.render import theme
 from minikafka.viz.render.linker import (
+    KIT,
+    NOTEBOOK,
     VIZ,
-    WIDGETS,
     exports_of,
     linked,
     modules_of,
@@ -67,14 +68,14 @@ def module(widget: Path | str) -> str:
     path = path_of(widget)
     if "default" not in modules_of(path)[path].exports:
         raise ImportError(f"{path} needs a default export, such as `export default viewOf(…)`")
-    [loading] = modules_of(WIDGETS / "loading.js").values()
+    [loading] = modules_of(NOTEBOOK / "loading.js").values()
     default = f"$modules.loading.whenConnected({exports_of(path)}.default)"
     return f"{linked(path)}\n{loading.script}\nexport default {default};\n"
 
 
 def style_sheet(widget: Path | str) -> str:
     """The colours, the shared styles, and the style sheet beside each of the widget's modules."""
-    modules = dict.fromkeys([WIDGETS / "chrome.js", WIDGETS / "bytes.js", *modules_of(widget)])
+    modules = dict.fromkeys([KIT / "chrome.js", *modules_of(widget)])
     sheets = [path.with_suffix(".css") for path in modules]
     return theme.css() + "".join(read(path) for path in sheets if path.exists())
 

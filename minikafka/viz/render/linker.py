@@ -31,8 +31,8 @@ from pathlib import Path
 from zlib import crc32
 
 VIZ = Path(__file__).parents[1]
-WIDGETS = VIZ / "widgets"
-PUBLIC = VIZ / "views" / "minikafka.js"
+KIT, NOTEBOOK = VIZ / "kit", VIZ / "notebook"
+PUBLIC = KIT / "minikafka.js"
 
 _IMPORT = re.compile(
     r"""^import (?:\{([\w\s,]+)\}|(\w+)) from ["'](\.[^"'\n]*\.js|minikafka)["'];?""", re.MULTILINE

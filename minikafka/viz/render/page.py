@@ -1,6 +1,6 @@
 """A widget as one HTML file: no kernel, no network, the same module and style sheet.
 
-widgets/mount.js replaces the kernel. Browser tests open such pages, which load much faster than
+notebook/mount.js replaces the kernel. Browser tests open such pages, which load much faster than
 JupyterLab. `make site` does the same with whole chapters (tools/pages/).
 """
 
@@ -15,9 +15,9 @@ from zlib import crc32
 if TYPE_CHECKING:
     from anywidget import AnyWidget
 
-    from minikafka.viz.widgets.base import Widget
+    from minikafka.viz.notebook.base import Widget
 
-MOUNT = (Path(__file__).parents[1] / "widgets" / "mount.js").read_text(encoding="utf-8")
+MOUNT = (Path(__file__).parents[1] / "notebook" / "mount.js").read_text(encoding="utf-8")
 
 _PAGE = """<!doctype html>
 <html lang="en"{attributes}>

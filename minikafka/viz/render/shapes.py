@@ -5,7 +5,7 @@
     picture.text(4, 9, "5..8", size=10)
 
 A picture is data, and static.py writes it as SVG. The widgets' scripts draw the same kinds of
-shapes live (widgets/drawing.js).
+shapes live (kit/drawing.js).
 """
 
 from __future__ import annotations

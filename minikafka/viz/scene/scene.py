@@ -30,15 +30,12 @@ from minikafka.simulator.account.members import Group
 from minikafka.simulator.account.outages import Outages, seconds_in
 from minikafka.simulator.account.totals import Tally, total
 from minikafka.trace import Event, Trace
-from minikafka.viz.scene.backlogs import Row as Row
-from minikafka.viz.scene.backlogs import pending, unread
-from minikafka.viz.scene.log_columns import LogColumns
-from minikafka.viz.scene.log_events import library_groups, tell
-from minikafka.viz.scene.message_labels import SETUP_APIS, idea_of, words_of
-from minikafka.viz.scene.programs import Programs
-from minikafka.viz.shared.labels import records_text
-from minikafka.viz.shared.link_changes import together
-from minikafka.viz.shared.trace_index import (
+from minikafka.viz.instruments.space_time.message_labels import SETUP_APIS, idea_of, words_of
+from minikafka.viz.kit.labels import records_text
+from minikafka.viz.kit.link_changes import together
+from minikafka.viz.kit.log_columns import LogColumns
+from minikafka.viz.kit.log_events import library_groups, tell
+from minikafka.viz.kit.trace_index import (
     FOLLOWER_FETCH,
     IN_TRANSIT,
     LIFE,
@@ -49,6 +46,9 @@ from minikafka.viz.shared.trace_index import (
     Index,
     harm_of,
 )
+from minikafka.viz.scene.backlogs import Row as Row
+from minikafka.viz.scene.backlogs import pending, unread
+from minikafka.viz.scene.programs import Programs
 
 LOG_BEATS = {"truncate": "lost", "leads": "rule", "isr_changed": "rule", "topic_created": "rule"}
 """The kinds of the logs' moments that count as beats, with their colours."""

@@ -18,11 +18,11 @@ import traitlets
 
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.garbage import without_collections
+from minikafka.viz.kit.run import Missing, Run, paragraph
+from minikafka.viz.kit.waiting import stalled_of, stalls_in
+from minikafka.viz.notebook.base import Widget, unopened
 from minikafka.viz.render import javascript, theme
 from minikafka.viz.render.static import still_svg
-from minikafka.viz.views.run import Missing, Run, paragraph
-from minikafka.viz.views.waiting import stalled_of, stalls_in
-from minikafka.viz.widgets.base import Widget, unopened
 
 FRAME = ("settings", "note", "missing", "is_built_in", "stalled")
 """The traits that every view passes to its JavaScript, besides those in its `shown`."""

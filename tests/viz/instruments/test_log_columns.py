@@ -11,9 +11,9 @@ from bench.widgets import a_world
 from minikafka.engine.admin import NewTopic
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Trace
-from minikafka.viz.scene.log_columns import NEVER_ENDED, LogColumns, Steps
-from minikafka.viz.scene.log_events import tell
-from minikafka.viz.shared.labels import span
+from minikafka.viz.kit.labels import span
+from minikafka.viz.kit.log_columns import NEVER_ENDED, LogColumns, Steps
+from minikafka.viz.kit.log_events import tell
 from tests.viz.conftest import Teller, cluster, write_alone
 
 

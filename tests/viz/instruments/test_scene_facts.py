@@ -7,8 +7,8 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 import minikafka as mk
 from minikafka import tiny, viz
 from minikafka.viz.instruments.space_time.messages import journeys
+from minikafka.viz.kit.log_events import tell
 from minikafka.viz.replay import scene_of
-from minikafka.viz.scene.log_events import tell
 
 
 def one_broker():

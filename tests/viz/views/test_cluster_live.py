@@ -10,10 +10,10 @@ import pytest
 import minikafka as mk
 from minikafka import tiny
 from minikafka.viz import Cluster
+from minikafka.viz.kit.run import Run
 from minikafka.viz.views.cluster.live import Live
 from minikafka.viz.views.cluster.past import Past
 from minikafka.viz.views.cluster.selection import Selection
-from minikafka.viz.views.run import Run
 from tests.simulator.account import random_story
 from tests.simulator.account.test_assignments import disturb, repair
 from tests.waiting import wait_until

@@ -16,8 +16,8 @@ from minikafka.node import Request, Response
 from minikafka.simulator.replay.stories import play
 from minikafka.viz import Election
 from minikafka.viz.instruments.theatre.forks import Forks
+from minikafka.viz.kit.trace_index import exchange_of
 from minikafka.viz.render.javascript import run, still
-from minikafka.viz.shared.trace_index import exchange_of
 from minikafka.viz.views.election.widget import three_nodes
 from minikafka.wire.messages.fetch import FetchResponse
 from minikafka.wire.messages.vote import VoteResponse

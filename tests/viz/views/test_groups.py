@@ -14,9 +14,9 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 import minikafka as mk
 from minikafka import tiny
 from minikafka.viz import Groups, Offsets, Overview
+from minikafka.viz.kit.run import duration
 from minikafka.viz.views.groups.scenario import WARM_UP_MS
 from minikafka.viz.views.groups.widget import SCENES
-from minikafka.viz.views.run import duration
 from minikafka.wire.messages import consumer_protocol as protocol
 from minikafka.wire.topics import partitions_of
 

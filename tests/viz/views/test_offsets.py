@@ -17,9 +17,9 @@ from minikafka import tiny
 from minikafka.record.records import records_in
 from minikafka.simulator.account.totals import Tally, total
 from minikafka.viz import Offsets, Segments
+from minikafka.viz.kit.run import Run
 from minikafka.viz.render.theme import LIGHT
 from minikafka.viz.views.offsets.story import Story
-from minikafka.viz.views.run import Run
 from minikafka.wire.messages.produce import ProduceRequest, ProduceResponse
 
 from ..opened import ADVANCE, STOP_CLOCK

@@ -8,9 +8,9 @@ import pytest
 import minikafka as mk
 from minikafka.simulator.account import account_of
 from minikafka.viz import Failover, LogStrip, Overview, Replication, Theatre
+from minikafka.viz.kit.reassignments import reassignments_of
 from minikafka.viz.render import theme
 from minikafka.viz.scene.scene import scene
-from minikafka.viz.shared.reassignments import reassignments_of
 from tests.simulator.account.test_assignments import disturb, repair
 
 from .frames import frames_of

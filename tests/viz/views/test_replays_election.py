@@ -9,7 +9,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 import minikafka as mk
 from minikafka.node import Request
 from minikafka.viz import Election
-from minikafka.viz.shared.trace_index import api_of
+from minikafka.viz.kit.trace_index import api_of
 
 from .frames import frames_of, seconds_of
 from .helpers import steps_of

@@ -17,7 +17,7 @@ from minikafka.viz import (
     Overview,
     Replication,
 )
-from minikafka.viz.views.stall_words import stall_sentences
+from minikafka.viz.kit.stall_words import stall_sentences
 from minikafka.wire.messages.produce import ProduceRequest
 from minikafka.wire.topics import with_partitions
 from tests.engine.log.helpers import batch

@@ -150,7 +150,7 @@ def test_it_fits_a_laptop(show, view, is_own):
 @each_view
 def test_it_needs_no_instrument(view):
     folders = {path.relative_to(VIZ).parts[0] for path in modules_of(view.files)}
-    assert folders <= {"views", "scene", "widgets"}
+    assert folders <= {"views", "kit"}
 
 
 def test_a_saved_view_of_your_own_run_keeps_its_title():

@@ -15,7 +15,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 from minikafka import viz
 from minikafka.lab import predict
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.widgets.base import Widget
+from minikafka.viz.notebook.base import Widget
 from tests.networks import DISTANT
 from tests.viz.instruments.test_compaction import prices
 from tests.viz.opened import Opened

@@ -21,7 +21,7 @@ from types import FrameType
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
 from minikafka.tiny.broker import METADATA
-from minikafka.viz.views.run import counted
+from minikafka.viz.kit.run import counted
 
 SHOWN_LINES = 20
 KEPT_LINES = 1_000

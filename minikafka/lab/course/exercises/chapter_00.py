@@ -16,7 +16,7 @@ from minikafka.lab.course.exercises.verdict import (
     first_mistake,
 )
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.views.run import counted
+from minikafka.viz.kit.run import counted
 
 
 def exercise_1(answer: tuple[Any, Any, Any]) -> str:

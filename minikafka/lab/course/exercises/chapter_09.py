@@ -18,6 +18,7 @@ from minikafka.lab.course.exercises.rule_check import (
 )
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
+from minikafka.viz.kit.run import Run
 from minikafka.viz.views.groups.costs import cost_of
 from minikafka.viz.views.groups.scenario import (
     GROUP,
@@ -26,7 +27,6 @@ from minikafka.viz.views.groups.scenario import (
     GroupAct,
     GroupRun,
 )
-from minikafka.viz.views.run import Run
 
 ORDERS = 10
 CONFIGS = {"session_timeout_ms", "max_poll_interval_ms", "max_poll_records"}

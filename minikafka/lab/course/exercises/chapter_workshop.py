@@ -29,7 +29,7 @@ from minikafka.node import MS
 from minikafka.rules.batching import partition_of_key
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Event
-from minikafka.viz.views.run import counted
+from minikafka.viz.kit.run import counted
 
 Row = dict[str, Any]
 

@@ -32,9 +32,9 @@ from minikafka.simulator.programs.supervisor import supervise
 from minikafka.simulator.replay.fault_phrases import Act, parse_acts
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Event
+from minikafka.viz.kit.run import Run
 from minikafka.viz.render.static import svg, themed, with_small_print
 from minikafka.viz.views.overview.faults import faults_of
-from minikafka.viz.views.run import Run
 
 Service = Callable[[sqlite3.Connection, str], Awaitable[None]]
 

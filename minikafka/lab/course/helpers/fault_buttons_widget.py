@@ -10,7 +10,7 @@ from minikafka.node import MS
 from minikafka.simulator.listening.lock import exclusive, listeners
 from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.widgets.buttons import Button, Buttons
+from minikafka.viz.notebook.buttons import Button, Buttons
 
 
 class FaultButtons(Buttons):

@@ -9,11 +9,11 @@ from typing import Any
 
 from minikafka.lab.course.helpers.live_chart import LiveChart
 from minikafka.support.extras import needs
-from minikafka.viz.widgets import boxes, cells
-from minikafka.viz.widgets.base import ONE_OF_TWO, Widget, publish, unopened
-from minikafka.viz.widgets.cells import is_jupyterlab
-from minikafka.viz.widgets.saved import saved_forms
-from minikafka.viz.widgets.sharing import share
+from minikafka.viz.notebook import boxes, cells
+from minikafka.viz.notebook.base import ONE_OF_TWO, Widget, publish, unopened
+from minikafka.viz.notebook.cells import is_jupyterlab
+from minikafka.viz.notebook.saved import saved_forms
+from minikafka.viz.notebook.sharing import share
 
 with needs("a live chart", "lab"):
     from ipywidgets import HTML, Box, DOMWidget, HBox, Label, Output, VBox
@@ -62,7 +62,7 @@ def display(chart: LiveChart) -> None:
     from minikafka.viz.render.plots import css
 
     style = f'<style class="mk-chart mk-before-live">{css()}</style>{ONE_OF_TWO * is_jupyterlab()}'
-    # JupyterLab never falls back to another form of the same output (viz/widgets/base.py).
+    # JupyterLab never falls back to another form of the same output (viz/notebook/base.py).
     for data in {"text/html": style}, *([live, saved] if is_jupyterlab() else [live | saved]):
         publish_display_data(data)
 

@@ -330,8 +330,8 @@ class Finding:
         `options` are passed to `Theatre`.
         """
         from minikafka.viz import Theatre
+        from minikafka.viz.kit.shortened_timeouts import shortens, timeouts_of
         from minikafka.viz.replay import name_of, settings_text
-        from minikafka.viz.shared.shortened_timeouts import shortens, timeouts_of
 
         trial = self.trial
 

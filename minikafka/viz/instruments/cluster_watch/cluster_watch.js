@@ -2,7 +2,7 @@
 //
 //     query { at_ms, text, rows } ─► the kernel, or the server at `source` ─► view ─► picture
 
-import { alarmRows, isRaised } from "../../widgets/alarms.js";
+import { alarmRows, isRaised } from "../alarms.js";
 import { describeWatch, drawWatch, orUnknown } from "./cluster_watch.picture.js";
 import {
   actOn,
@@ -18,8 +18,8 @@ import {
   Picture,
   sizeTo,
   SVG,
-} from "../../widgets/drawing.js";
-import { renderer } from "../../widgets/frame.js";
+} from "../../kit/drawing.js";
+import { renderer } from "../../kit/frame.js";
 
 const POLL_MS = 200;
 const FETCH_LIMIT_MS = 3000;

@@ -7,11 +7,11 @@
 //
 // In a wide picture, the groups have the right half from top to bottom, so that a projector shows a whole class.
 
-import { fitting, Picture, plural, shortened, textWidth, thousands } from "../../widgets/drawing.js";
-import { batchBox, bracket, cross, crown, notched, ribbon } from "../../widgets/glyphs.js";
+import { fitting, Picture, plural, shortened, textWidth, thousands } from "../../kit/drawing.js";
+import { batchBox, bracket, cross, crown, notched, ribbon } from "../../kit/glyphs.js";
 import { BAND_TALL, CELL, GAP, gridOf, RING } from "../theatre/theatre.layout.js";
 import { drawBroker, drawIsr, drawQuorum } from "../theatre/theatre.picture.js";
-import { DOWN, PAUSED, UP } from "../../scene/scene.state.js";
+import { DOWN, PAUSED, UP } from "../../kit/scene.state.js";
 
 const ROW_TALL = 27;
 const BROKER_TALL = 48;

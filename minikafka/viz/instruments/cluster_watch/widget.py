@@ -22,9 +22,9 @@ import traitlets
 
 from minikafka.engine.watch.watcher import ROWS, Watcher
 from minikafka.node import WorldStopped
+from minikafka.viz.notebook.base import Instrument
 from minikafka.viz.render.javascript import run
 from minikafka.viz.render.static import still_svg
-from minikafka.viz.widgets.base import Instrument
 
 PAUSE_S = 0.1
 FIRST_VIEW_S = 4.0

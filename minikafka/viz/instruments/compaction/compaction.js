@@ -13,10 +13,10 @@ import {
   Picture,
   shortened,
   textWidth,
-} from "../../widgets/drawing.js";
-import { foldingSection, frameBody, LookForSection, renderer } from "../../widgets/frame.js";
-import { arrowHead, batchBox, cross, DEAD, folder, pointer } from "../../widgets/glyphs.js";
-import { MAX_GAP_MS, Player } from "../../widgets/player.js";
+} from "../../kit/drawing.js";
+import { foldingSection, frameBody, LookForSection, renderer } from "../../kit/frame.js";
+import { arrowHead, batchBox, cross, DEAD, folder, pointer } from "../../kit/glyphs.js";
+import { MAX_GAP_MS, Player } from "../player.js";
 
 const KEY_ROW = 34;
 const ROWS_TOP = 72;

@@ -14,9 +14,9 @@ import traitlets
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Trace, trace_of
 from minikafka.viz.instruments.compaction.compaction import story_of
+from minikafka.viz.notebook.base import Played
 from minikafka.viz.render.javascript import run
 from minikafka.viz.render.static import still_svg
-from minikafka.viz.widgets.base import Played
 
 
 class Compaction(Played, files="compaction"):

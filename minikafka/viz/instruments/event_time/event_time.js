@@ -15,9 +15,9 @@ import {
   sizeTo,
   SVG,
   textWidth,
-} from "../../widgets/drawing.js";
-import { renderer } from "../../widgets/frame.js";
-import { cross, DEAD } from "../../widgets/glyphs.js";
+} from "../../kit/drawing.js";
+import { renderer } from "../../kit/frame.js";
+import { cross, DEAD } from "../../kit/glyphs.js";
 
 const STATE = ["records", "size_ms", "grace_ms", "end_ms", "selected"];
 const PLOT_TOP = 24;

@@ -15,9 +15,9 @@ import traitlets
 
 from minikafka.engine.client.arguments import whole_number
 from minikafka.streams import TimeWindows
+from minikafka.viz.notebook.base import Instrument
 from minikafka.viz.render.javascript import run
 from minikafka.viz.render.static import still_svg
-from minikafka.viz.widgets.base import Instrument
 
 MAX_RECORDS, MAX_WINDOWS = 26, 8
 

@@ -35,8 +35,8 @@ from minikafka.simulator.account.clients import is_library
 from minikafka.simulator.account.entries import outside_clients
 from minikafka.trace import NO_CAUSE, Event, Trace, message_to_json
 from minikafka.viz.instruments.space_time.frames import MAX_BYTES, Frame, Frames
-from minikafka.viz.scene.message_labels import SETUP_APIS, idea_of, words_of
-from minikafka.viz.shared.trace_index import (
+from minikafka.viz.instruments.space_time.message_labels import SETUP_APIS, idea_of, words_of
+from minikafka.viz.kit.trace_index import (
     FOLLOWER_FETCH,
     IN_TRANSIT,
     LOST,

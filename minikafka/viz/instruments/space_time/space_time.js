@@ -5,10 +5,10 @@
 // The picture shows a window of the run, which advances when the playhead leaves it. The reader can also move
 // it in the overview, or with the keys.
 
-import { BytesAndFields, pieceSentence } from "../../widgets/bytes.js";
-import { button, chrome, ease, element, isBrief, kbd, pointIn, sizeText, thousands } from "../../widgets/drawing.js";
-import { foldingSection, frameBody, LookForSection, pictureRoom, renderer } from "../../widgets/frame.js";
-import { Player } from "../../widgets/player.js";
+import { BytesAndFields, pieceSentence } from "../bytes.js";
+import { button, chrome, ease, element, isBrief, kbd, pointIn, sizeText, thousands } from "../../kit/drawing.js";
+import { foldingSection, frameBody, LookForSection, pictureRoom, renderer } from "../../kit/frame.js";
+import { Player } from "../player.js";
 import { arrowsIn, draw } from "./space_time.picture.js";
 import { LEFT, plan, stretch, wholeOf, windowAt } from "./space_time.plan.js";
 import { causesAndEffects, legendOf, looksOf, numbersOf } from "./space_time.side.js";

@@ -11,8 +11,8 @@
 //
 // A view consists of an instant, a time window and a selection. `still` draws the static picture.
 
-import { fitting, Picture, shortened, textWidth } from "../../widgets/drawing.js";
-import { arrowHead, callOut, cross, parked } from "../../widgets/glyphs.js";
+import { fitting, Picture, shortened, textWidth } from "../../kit/drawing.js";
+import { arrowHead, callOut, cross, parked } from "../../kit/glyphs.js";
 import { AXIS, BAND, BANDS, heights, hits, LEFT, plan, RIGHT, stretch, windowAt } from "./space_time.plan.js";
 import { describe, focusOf, LOST, placeAfter, shownOf, storyOf, timeText } from "./space_time.story.js";
 

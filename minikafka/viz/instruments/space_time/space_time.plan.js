@@ -6,8 +6,8 @@
 // Labels stay in place as long as the scale is the same, so nothing jumps during playback. If too many
 // arrows are in view, those with the same route and time are bundled and counted.
 
-import { fitting, textWidth } from "../../widgets/drawing.js";
-import { FRAME_PICTURE_PX } from "../../widgets/frame.js";
+import { fitting, textWidth } from "../../kit/drawing.js";
+import { FRAME_PICTURE_PX } from "../../kit/frame.js";
 import { endOf, LOST } from "./space_time.story.js";
 
 export const LEFT = 92;

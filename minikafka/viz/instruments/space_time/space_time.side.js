@@ -1,8 +1,8 @@
 // The diagram's side column. It lists the causes and effects of the selected message. Without a selection, it
 // shows "Look for" and the legend.
 
-import { element, glyph, numeral, plural, sizeText, thousands } from "../../widgets/drawing.js";
-import { arrowHead, cross, parked } from "../../widgets/glyphs.js";
+import { element, glyph, numeral, plural, sizeText, thousands } from "../../kit/drawing.js";
+import { arrowHead, cross, parked } from "../../kit/glyphs.js";
 import { markFill, markPoints } from "./space_time.picture.js";
 import { LOST, timeText, whenOf } from "./space_time.story.js";
 

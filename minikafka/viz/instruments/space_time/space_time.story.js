@@ -6,7 +6,7 @@
 // In the trace, an event's cause is the event that was being handled. Here, the causes of a message also
 // include its request, and earlier events with the same cause, such as an append or the end of a wait.
 
-import { plural } from "../../widgets/drawing.js";
+import { plural } from "../../kit/drawing.js";
 
 export const LOST = -1;
 const MAX_BEFORE = 6;

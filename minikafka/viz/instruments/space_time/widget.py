@@ -22,10 +22,10 @@ from minikafka.simulator.simulator import Simulator
 from minikafka.support.escaping import escaped
 from minikafka.trace import Trace, trace_of
 from minikafka.viz.instruments.space_time.messages import Journeys, Message, journeys
+from minikafka.viz.kit.trace_index import LOST
+from minikafka.viz.notebook.base import Played
 from minikafka.viz.render.static import still_svg
 from minikafka.viz.render.theme import LIGHT
-from minikafka.viz.shared.trace_index import LOST
-from minikafka.viz.widgets.base import Played
 
 MS = 1_000
 MAX_LINES = 24

@@ -19,8 +19,8 @@ from minikafka.ruleset import RuleSet
 from minikafka.trace import NO_CAUSE, Event, Trace, plain
 from minikafka.viz.instruments.theatre.alarms import AlarmHistory
 from minikafka.viz.instruments.theatre.decisions import Decision, Reasons, parameters_of
+from minikafka.viz.kit.trace_index import METADATA_ID, METADATA_TOPIC, QUORUM_FETCH, Index
 from minikafka.viz.scene.scene import Replica, Scene
-from minikafka.viz.shared.trace_index import METADATA_ID, METADATA_TOPIC, QUORUM_FETCH, Index
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.fetch import HIGH_WATERMARK_NOT_SENT
 from minikafka.wire.messages.vote import VoteResponse

@@ -25,12 +25,12 @@ from minikafka.support.garbage import collecting_rarely
 from minikafka.viz.instruments.theatre.decisions import Decision
 from minikafka.viz.instruments.theatre.details import add_details
 from minikafka.viz.instruments.theatre.forks import Acts, Forks
+from minikafka.viz.kit.shortened_timeouts import shortened_in
+from minikafka.viz.notebook.base import Instrument
 from minikafka.viz.render.javascript import run, still
 from minikafka.viz.render.static import MARGIN, svg, with_small_print
 from minikafka.viz.replay import STORIES, Take, find, name_of, scene_of
 from minikafka.viz.scene.scene import Scene
-from minikafka.viz.shared.shortened_timeouts import shortened_in
-from minikafka.viz.widgets.base import Instrument
 
 MAX_FORKS = 12
 """With more runs than this, the oldest side branches are removed. The selected run and its

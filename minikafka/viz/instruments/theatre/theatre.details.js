@@ -1,8 +1,8 @@
 // What the theatre tells on request: a node's state, a message's fields, and the reason for a step.
 
-import { clockText, element } from "../../widgets/drawing.js";
-import { foldingSection } from "../../widgets/frame.js";
-import { DOWN, idOf, listOf, programAt, UP } from "../../scene/scene.state.js";
+import { clockText, element } from "../../kit/drawing.js";
+import { foldingSection } from "../../kit/frame.js";
+import { DOWN, idOf, listOf, programAt, UP } from "../../kit/scene.state.js";
 
 // A list of [name, value].
 export const fieldList = rows =>

@@ -5,11 +5,11 @@
 //     │ (1)  (2)  (3)    │ │ (1)  (2)  (x)    │
 //     └──────────────────┘ └──────────────────┘
 
-import { clockText, fitting, Picture, shortened, textWidth, thousands } from "../../widgets/drawing.js";
-import { badge, crack, crown, ribbon } from "../../widgets/glyphs.js";
+import { clockText, fitting, Picture, shortened, textWidth, thousands } from "../../kit/drawing.js";
+import { badge, crack, crown, ribbon } from "../../kit/glyphs.js";
 import { ringWay } from "./theatre.layout.js";
 import { drawAbsent, drawLink } from "./theatre.picture.js";
-import { DOWN, idOf, lookAt, namer, partitionNames, PAUSED, valueAt } from "../../scene/scene.state.js";
+import { DOWN, idOf, lookAt, namer, partitionNames, PAUSED, valueAt } from "../../kit/scene.state.js";
 
 const FRAME_GAP = 12;
 const FRAME_HEAD = 26;

@@ -6,15 +6,15 @@
 //
 // theatre.stage.js has the controls, and theatre.tree.js has the tree of forks and the tokens.
 
-import { element, flat, glyph } from "../../widgets/drawing.js";
-import { foldingSection, frameBody, renderer } from "../../widgets/frame.js";
-import { badge, batchBox, crown, freeSlot, hexagon, inFlight, ribbon, timerRing } from "../../widgets/glyphs.js";
+import { element, flat, glyph } from "../../kit/drawing.js";
+import { foldingSection, frameBody, renderer } from "../../kit/frame.js";
+import { badge, batchBox, crown, freeSlot, hexagon, inFlight, ribbon, timerRing } from "../../kit/glyphs.js";
 import { drawFrames, framesOf } from "./theatre.frames.js";
 import { arrange, chooseView } from "./theatre.layout.js";
 import { describeTheatre, whatMatters } from "./theatre.looks.js";
 import { drawTheatre } from "./theatre.picture.js";
 import { AUTO, keyButton } from "./theatre.stage.js";
-import { lookAt, partitionNames } from "../../scene/scene.state.js";
+import { lookAt, partitionNames } from "../../kit/scene.state.js";
 import { ForkingStage } from "./theatre.tree.js";
 
 // The still picture at a given time. Without a time, a run with a fault gets four small pictures.

@@ -7,10 +7,10 @@
 //
 // The last offsets are always in view, and so is the first one at which a copy differs or ends.
 
-import { fitting, shortened, textWidth } from "../../widgets/drawing.js";
-import { crown, freeSlot, stablePost, transactionBox } from "../../widgets/glyphs.js";
+import { fitting, shortened, textWidth } from "../../kit/drawing.js";
+import { crown, freeSlot, stablePost, transactionBox } from "../../kit/glyphs.js";
 import { CELL, LANE_TALL } from "./theatre.layout.js";
-import { aloneTest, differsFrom, DOWN, epochOf, idOf, PAUSED } from "../../scene/scene.state.js";
+import { aloneTest, differsFrom, DOWN, epochOf, idOf, PAUSED } from "../../kit/scene.state.js";
 
 const BEFORE_FOCUS = 3;
 

@@ -8,7 +8,7 @@
 //
 // Brokers shrink before they wrap, so seven of them fit into one row.
 
-import { Picture } from "../../widgets/drawing.js";
+import { Picture } from "../../kit/drawing.js";
 import {
   byName,
   differsFrom,
@@ -19,8 +19,8 @@ import {
   nounOf,
   partitionNames,
   QUORUM_FETCH,
-} from "../../scene/scene.state.js";
-import { transactionLegend } from "../../widgets/transactions.js";
+} from "../../kit/scene.state.js";
+import { transactionLegend } from "../../kit/transactions.js";
 
 const EDGE = 7;
 export const GAP = 11;

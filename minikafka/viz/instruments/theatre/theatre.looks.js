@@ -1,7 +1,7 @@
 // "Look for": what is about to be decided in a cluster, and why. The sentences come from the state alone,
 // so they work for any run.
 
-import { clockText } from "../../widgets/drawing.js";
+import { clockText } from "../../kit/drawing.js";
 import { HEAD_TALL } from "./theatre.layout.js";
 import {
   aloneTest,
@@ -22,7 +22,7 @@ import {
   silenceOf,
   UP,
   votesFor,
-} from "../../scene/scene.state.js";
+} from "../../kit/scene.state.js";
 import { inPlainWords } from "./theatre.steps.js";
 
 const MAX_LOOKS = 4;

@@ -1,6 +1,6 @@
 // Draws the state of a cluster (scene.state.js) using a layout (theatre.layout.js).
 
-import { clockText, fitting, Picture, plural, shortened, textWidth } from "../../widgets/drawing.js";
+import { clockText, fitting, Picture, plural, shortened, textWidth } from "../../kit/drawing.js";
 import {
   badge,
   ballot,
@@ -19,7 +19,7 @@ import {
   stablePost,
   timerRing,
   transactionBox,
-} from "../../widgets/glyphs.js";
+} from "../../kit/glyphs.js";
 import { drawLanes, haloOf } from "./theatre.lanes.js";
 import {
   along,
@@ -54,8 +54,8 @@ import {
   usualLatency,
   valueAt,
   votesFor,
-} from "../../scene/scene.state.js";
-import { transactionLegend } from "../../widgets/transactions.js";
+} from "../../kit/scene.state.js";
+import { transactionLegend } from "../../kit/transactions.js";
 
 const MAX_LABELS = 5;
 const MAX_BATCHES = 5;

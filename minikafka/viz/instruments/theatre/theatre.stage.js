@@ -5,7 +5,7 @@
 // A TheatreView shows one run. A Stage plays one or two views. Its subclass calls `open`, and has
 // `arrange(scene, width, tallest)`, `reload(preview)`, `undo()` and `canUndo`.
 
-import { alarmRows, isRaised } from "../../widgets/alarms.js";
+import { alarmRows, isRaised } from "../alarms.js";
 import {
   actOn,
   button,
@@ -22,7 +22,7 @@ import {
   sizeTo,
   SVG,
   thousands,
-} from "../../widgets/drawing.js";
+} from "../../kit/drawing.js";
 import {
   BRIEF_PICTURE_PX,
   canStartKernel,
@@ -30,8 +30,8 @@ import {
   FRAME_PICTURE_PX,
   LookForSection,
   waitForKernel,
-} from "../../widgets/frame.js";
-import { Glide, Player } from "../../widgets/player.js";
+} from "../../kit/frame.js";
+import { Glide, Player } from "../player.js";
 import { fieldList, messageFields, nodeFields, programFields, WhySection } from "./theatre.details.js";
 import { along, chooseView, intersects, isInView, middleOf, squareAround, TALLEST_PX } from "./theatre.layout.js";
 import { describeTheatre } from "./theatre.looks.js";
@@ -49,7 +49,7 @@ import {
   programAt,
   UP,
   usualLatency,
-} from "../../scene/scene.state.js";
+} from "../../kit/scene.state.js";
 import { stepsOf } from "./theatre.steps.js";
 
 // A message takes milliseconds and a timeout takes seconds, so no single speed shows both. The automatic

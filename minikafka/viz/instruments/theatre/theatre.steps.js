@@ -4,8 +4,8 @@
 //
 // Records overtake each other, so Step follows one to its end, and then the next one that is sent.
 
-import { plural, span } from "../../widgets/drawing.js";
-import { namer, nounOf, partitionNames, rowAt, rowsUpTo } from "../../scene/scene.state.js";
+import { plural, span } from "../../kit/drawing.js";
+import { namer, nounOf, partitionNames, rowAt, rowsUpTo } from "../../kit/scene.state.js";
 
 const RECORD_RULES = ["batch_verdict", "high_watermark", "committed_offset", "acknowledges"];
 const OF_QUORUM = /votes?\b|quorum|metadata log|election timers/;

@@ -14,7 +14,7 @@ import {
   pointIn,
   sizeTo,
   SVG,
-} from "../../widgets/drawing.js";
+} from "../../kit/drawing.js";
 import { Stage } from "./theatre.stage.js";
 
 const FORK_TALL = 26;

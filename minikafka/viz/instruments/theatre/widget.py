@@ -28,9 +28,9 @@ from minikafka.trace import Trace, trace_of
 from minikafka.viz.instruments.theatre.details import add_details
 from minikafka.viz.instruments.theatre.forks import CannotFork, Forks
 from minikafka.viz.instruments.theatre.stage import Fork, Stage, detailed_scene, scope_of
+from minikafka.viz.kit.shortened_timeouts import shortened, timeouts_of
 from minikafka.viz.replay import Take, find, is_token, name_of
 from minikafka.viz.scene.scene import Price, scene
-from minikafka.viz.shared.shortened_timeouts import shortened, timeouts_of
 
 HAS_LISTENED = (
     "This run cannot fork, because it has listened to real clients, and no seed repeats what they "

@@ -6,12 +6,12 @@
 // Each act applies to both runs: the kernel repeats them with one more act. The parts come from the
 // theatre (theatre.stage.js, theatre.tree.js).
 
-import { element, flat, Picture, shortened, thousands } from "../../widgets/drawing.js";
-import { renderer } from "../../widgets/frame.js";
+import { element, flat, Picture, shortened, thousands } from "../../kit/drawing.js";
+import { renderer } from "../../kit/frame.js";
 import { arrange, chooseView } from "../theatre/theatre.layout.js";
 import { describeTheatre } from "../theatre/theatre.looks.js";
 import { drawTheatre } from "../theatre/theatre.picture.js";
-import { lookAt, priceAt } from "../../scene/scene.state.js";
+import { lookAt, priceAt } from "../../kit/scene.state.js";
 import { ForkingStage } from "../theatre/theatre.tree.js";
 
 const SIDES = ["A", "B"];

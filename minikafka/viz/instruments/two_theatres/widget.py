@@ -24,10 +24,10 @@ from minikafka.simulator.replay.fault_phrases import Act, parse_acts
 from minikafka.simulator.replay.stories import with_settings
 from minikafka.viz.instruments.theatre.forks import Forks
 from minikafka.viz.instruments.theatre.stage import Fork, Stage, scope_of
+from minikafka.viz.kit.shortened_timeouts import shortened, timeouts_of
 from minikafka.viz.render.linker import files_in, read
 from minikafka.viz.replay import Take, find, is_token, name_of, settings_in, settings_text
 from minikafka.viz.scene.scene import Price
-from minikafka.viz.shared.shortened_timeouts import shortened, timeouts_of
 from minikafka.viz.twins import sides_of
 
 

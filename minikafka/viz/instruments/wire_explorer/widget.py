@@ -31,9 +31,9 @@ from minikafka.viz.instruments.wire_explorer.corruption import (
     corrupt_each_byte,
     kinds_of,
 )
+from minikafka.viz.kit.run import counted
+from minikafka.viz.notebook.base import Instrument
 from minikafka.viz.render.static import still_svg
-from minikafka.viz.views.run import counted
-from minikafka.viz.widgets.base import Instrument
 from minikafka.wire.anatomy import Piece, dissect_request, dissect_response
 from minikafka.wire.connection import encode_request, encode_response
 from minikafka.wire.errors import UnsupportedVersion

@@ -16,7 +16,7 @@ import {
   scrollInto,
   treeRows,
   valueOf,
-} from "../../widgets/bytes.js";
+} from "../bytes.js";
 import {
   actOn,
   button,
@@ -37,8 +37,8 @@ import {
   SVG,
   textWidth,
   withCode,
-} from "../../widgets/drawing.js";
-import { renderer } from "../../widgets/frame.js";
+} from "../../kit/drawing.js";
+import { renderer } from "../../kit/frame.js";
 
 const STILL_ROWS = 26;
 const STILL_BYTES = 8;

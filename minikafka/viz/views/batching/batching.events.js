@@ -3,8 +3,8 @@
 // An *outcome*, such as a departure, has its `time`, and its sentence also tells the wait for it `since` then.
 // A *state*, such as a blocked `send`, has no `time`. It lasts from `since` up to `until`, or for ever.
 
-import { nameOf } from "../view.shapes.js";
-import { counted, outagesIn, waitText } from "../view.timing.js";
+import { nameOf } from "../../kit/view.shapes.js";
+import { counted, outagesIn, waitText } from "../../kit/view.timing.js";
 import { causeOf, endOfWait, flightOf, isHeld, isUsual, LONG_US, PHASE, readyAt } from "./batching.places.js";
 import { BLOCKS, obstacleText, SLOW_US, wordsFor } from "./batching.words.js";
 

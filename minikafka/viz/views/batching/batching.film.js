@@ -2,9 +2,9 @@
 //
 //     events (batching.events.js) ─► the first of each kind, with the other departures counted between them ─► steps
 
-import { direct } from "../view.director.js";
-import { sum } from "../view.shapes.js";
-import { counted } from "../view.timing.js";
+import { direct } from "../../kit/view.director.js";
+import { sum } from "../../kit/view.shapes.js";
+import { counted } from "../../kit/view.timing.js";
 import { eventsOf, isState } from "./batching.events.js";
 import { causeOf, PHASE, timesOf } from "./batching.places.js";
 import { SLOW_US, summaryOf, wordsFor } from "./batching.words.js";

@@ -1,12 +1,12 @@
 // Each record's wait, why each batch leaves, and the broker's answer. In its film, the time passes.
 
-import { actOn, element, hasModifier, Picture, textWidth, thousands, whole } from "../../widgets/drawing.js";
-import { cross, DEAD, tick, timerRing, whoLook } from "../../widgets/glyphs.js";
-import { moduleOf } from "../view.js";
-import { labelsOn } from "../view.labels.js";
-import { between, duration, partOf, recordText, shortNames, straightArrow, sum, valueOf } from "../view.shapes.js";
-import { bytesText, CAPTION_ROWS, counted, drawAxis, drawCaptions, drawOutages, drawStrip } from "../view.timing.js";
-import { isWorkload, joined, STRIP_TALL, TimedView, waitText } from "../view.timing.js";
+import { actOn, element, hasModifier, Picture, textWidth, thousands, whole } from "../../kit/drawing.js";
+import { cross, DEAD, tick, timerRing, whoLook } from "../../kit/glyphs.js";
+import { moduleOf } from "../../kit/view.js";
+import { labelsOn } from "../../kit/view.labels.js";
+import { between, duration, partOf, recordText, shortNames, straightArrow, sum, valueOf } from "../../kit/view.shapes.js";
+import { bytesText, CAPTION_ROWS, counted, drawAxis, drawCaptions, drawOutages, drawStrip } from "../../kit/view.timing.js";
+import { isWorkload, joined, STRIP_TALL, TimedView, waitText } from "../../kit/view.timing.js";
 import { filmOfScene } from "./batching.film.js";
 import { timerAt } from "./batching.timer.js";
 import {

@@ -1,6 +1,6 @@
 // Where Batching draws things: the time axis, the batches in their lanes, and the requests in the brokers' rows.
 
-import { isWorkload, leftOf, scaleOf } from "../view.timing.js";
+import { isWorkload, leftOf, scaleOf } from "../../kit/view.timing.js";
 import { obstacleText } from "./batching.words.js";
 
 export const LONG_US = 50e3; // as in scene.py

@@ -1,6 +1,6 @@
 // Which timer runs at a time in a replay of Batching, and what it says.
 
-import { duration } from "../view.shapes.js";
+import { duration } from "../../kit/view.shapes.js";
 import { endOfWait, flightOf, LONG_US, PHASE, readyAt, SLACK_US } from "./batching.places.js";
 
 const AWAITED = { down: "a leader", flight: "a free request slot", order: "an earlier batch", quota: "the quota" };

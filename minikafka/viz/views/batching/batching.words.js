@@ -1,8 +1,8 @@
 // The labels and the sentences of Batching.
 
-import { thousands } from "../../widgets/drawing.js";
-import { sum } from "../view.shapes.js";
-import { counted, listed, outageText, waitText, were } from "../view.timing.js";
+import { thousands } from "../../kit/drawing.js";
+import { sum } from "../../kit/view.shapes.js";
+import { counted, listed, outageText, waitText, were } from "../../kit/view.timing.js";
 
 export const SLOW_US = 10e3; // a shorter wait for an answer is not mentioned
 const MOST_CLAUSES = 5; // of reasons in the summary, where a trouble counts twice

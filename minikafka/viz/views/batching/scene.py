@@ -14,9 +14,9 @@ from minikafka.node import MS
 from minikafka.simulator.account.history import NOT_YET, Partition
 from minikafka.simulator.account.sends import Attempt, Send, Write
 from minikafka.simulator.account.texts import text_of
+from minikafka.viz.kit.run import Run, Texts
+from minikafka.viz.kit.timing import MOST_DOTS, Outage, Strip, outages, strip_of, unpadded_texts
 from minikafka.viz.views.batching.senders import Block, Sender, end_of, is_in_trouble
-from minikafka.viz.views.run import Run, Texts
-from minikafka.viz.views.timing import MOST_DOTS, Outage, Strip, outages, strip_of, unpadded_texts
 from minikafka.wire.messages.produce import ProduceResponse
 
 MOST_BATCHES = 12

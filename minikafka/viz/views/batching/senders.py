@@ -6,9 +6,9 @@ from typing import TypedDict
 
 from minikafka.simulator.account.history import NOT_YET
 from minikafka.simulator.account.sends import Send, Write
-from minikafka.viz.views.run import Missing, Run
-from minikafka.viz.views.timing import starts_of
-from minikafka.viz.views.waiting import empty_text
+from minikafka.viz.kit.run import Missing, Run
+from minikafka.viz.kit.timing import starts_of
+from minikafka.viz.kit.waiting import empty_text
 
 
 class Block(TypedDict):

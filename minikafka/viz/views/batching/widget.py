@@ -14,7 +14,9 @@ from minikafka.record.batch import HEADER_BYTES
 from minikafka.simulator.account.sends import Write
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.escaping import escaped
-from minikafka.viz.shared.labels import NEW_TIMESTAMP
+from minikafka.viz.kit.labels import NEW_TIMESTAMP
+from minikafka.viz.kit.run import Run, counted, duration, first_few, paragraph, settings_text
+from minikafka.viz.kit.timing import TIMES_MS, Choice, TimedView
 from minikafka.viz.views.batching.scene import (
     LONG_US,
     MOST_BATCHES,
@@ -28,8 +30,6 @@ from minikafka.viz.views.batching.scene import (
     scene_of,
 )
 from minikafka.viz.views.batching.senders import Sender, is_in_trouble, senders_of
-from minikafka.viz.views.run import Run, counted, duration, first_few, paragraph, settings_text
-from minikafka.viz.views.timing import TIMES_MS, Choice, TimedView
 from minikafka.viz.views.view import ONLY_BUILT_IN, Part, refuse
 from minikafka.viz.workload.arrivals import ChosenArrivals
 from minikafka.viz.workload.trial import Trial, run_trial

@@ -1,8 +1,8 @@
 // The middle of the picture: a column for each broker, and a box with a log for each of its replicas.
 
-import { fitting, plural, textWidth, thousands } from "../../widgets/drawing.js";
-import { arrowHead, batchBox, crack, cross, crown, cut, DEAD, GROUNDS, timerRing } from "../../widgets/glyphs.js";
-import { duration } from "../view.shapes.js";
+import { fitting, plural, textWidth, thousands } from "../../kit/drawing.js";
+import { arrowHead, batchBox, crack, cross, crown, cut, DEAD, GROUNDS, timerRing } from "../../kit/glyphs.js";
+import { duration } from "../../kit/view.shapes.js";
 
 const CELL = { widest: 13, thinnest: 4, tall: 12, drop: 21 };
 const LEAST_CELLS = 5; // a short log does not fill its box

@@ -1,8 +1,8 @@
 // The clients of each row: producers on the left, readers on the right, their arrows, and the records that travel.
 
-import { fitting, textWidth, thousands } from "../../widgets/drawing.js";
-import { cut, DEAD, GROUNDS, tag, whoLook } from "../../widgets/glyphs.js";
-import { CENTRED, clipped, pointAlong, READ, smooth } from "../view.shapes.js";
+import { fitting, textWidth, thousands } from "../../kit/drawing.js";
+import { cut, DEAD, GROUNDS, tag, whoLook } from "../../kit/glyphs.js";
+import { CENTRED, clipped, pointAlong, READ, smooth } from "../../kit/view.shapes.js";
 import { drawArrow, isAway, isCut, scaleOf } from "./cluster.brokers.js";
 import { labelOf, labelsOf } from "./cluster.names.js";
 

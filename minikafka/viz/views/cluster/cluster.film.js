@@ -1,8 +1,8 @@
 // The film of Cluster, and its frames. The picture moves from one snapshot (snapshot.py) to the next, and all movement
 // follows from their difference.
 
-import { direct } from "../view.director.js";
-import { between, partOf, sum } from "../view.shapes.js";
+import { direct } from "../../kit/view.director.js";
+import { between, partOf, sum } from "../../kit/view.shapes.js";
 
 const LIVE_MOVES = 1 / 3; // a live picture must be at rest before its next snapshot arrives
 const MOST_TRAVELLERS = 3; // on one arrow from one snapshot to the next; each may stand for many records

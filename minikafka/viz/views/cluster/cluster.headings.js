@@ -1,8 +1,8 @@
 // The words around the picture of Cluster: the racks, the topic's column, the group's frame, and the legend.
 
-import { fitting, textWidth } from "../../widgets/drawing.js";
-import { batchBox, crown, GROUNDS } from "../../widgets/glyphs.js";
-import { clipped, straightArrow } from "../view.shapes.js";
+import { fitting, textWidth } from "../../kit/drawing.js";
+import { batchBox, crown, GROUNDS } from "../../kit/glyphs.js";
+import { clipped, straightArrow } from "../../kit/view.shapes.js";
 import { readersLeft } from "./cluster.clients.js";
 import { labelOf, labelsOf } from "./cluster.names.js";
 

@@ -1,8 +1,8 @@
 // The view of a whole cluster: a column is a broker, a row is a partition, and a client's arrow goes to the broker
 // that it uses.
 
-import { button, Picture } from "../../widgets/drawing.js";
-import { moduleOf, View } from "../view.js";
+import { button, Picture } from "../../kit/drawing.js";
+import { moduleOf, View } from "../../kit/view.js";
 import { drawBroker, drawCopying, drawReplicas } from "./cluster.brokers.js";
 import { drawProducers, drawReaders, drawRecords } from "./cluster.clients.js";
 import { filmOfScenes, rowAt } from "./cluster.film.js";

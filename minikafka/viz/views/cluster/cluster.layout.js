@@ -1,8 +1,8 @@
 // Where Cluster draws its columns and rows. A narrow picture has no margins for the clients, and writes their names
 // beside the arrows instead.
 
-import { textWidth } from "../../widgets/drawing.js";
-import { between, smooth } from "../view.shapes.js";
+import { textWidth } from "../../kit/drawing.js";
+import { between, smooth } from "../../kit/view.shapes.js";
 
 const NARROW = { least: 560, margins: 210, column: 76 };
 const MOST_BROKERS = 6;

@@ -1,7 +1,7 @@
 // Short names that stay recognisable.
 
-import { textWidth } from "../../widgets/drawing.js";
-import { shortNames } from "../view.shapes.js";
+import { textWidth } from "../../kit/drawing.js";
+import { shortNames } from "../../kit/view.shapes.js";
 
 // The beginnings that a name can lose: its namespace, such as "com.acme.", and the words that another name shares.
 function startsOf(name, names) {

@@ -17,12 +17,12 @@ from typing import Any, NotRequired, TypedDict
 from minikafka.node import MS
 from minikafka.simulator.account.history import Partition
 from minikafka.simulator.account.stall import Stall
-from minikafka.viz.shared.reassignments import reassignments_of
+from minikafka.viz.kit.reassignments import reassignments_of
+from minikafka.viz.kit.run import paragraph
 from minikafka.viz.views.cluster import words
 from minikafka.viz.views.cluster.past import Past
 from minikafka.viz.views.cluster.selection import Selection
 from minikafka.viz.views.cluster.snapshot import FAULTS, Snapshot
-from minikafka.viz.views.run import paragraph
 
 MOST_FAULTS = 8  # with repairs; the replay tells the latest ones, and counts the others
 MOST_CHANGES = 16

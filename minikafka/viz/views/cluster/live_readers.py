@@ -17,7 +17,7 @@ from typing import Any
 from minikafka.node import Channel, Closed, Request
 from minikafka.simulator.account.entries import HANG_UPS
 from minikafka.simulator.account.groups import HEARTBEAT, _partitions_in, leaving_ids
-from minikafka.viz.shared.colour_assignment import COLOURS
+from minikafka.viz.kit.colour_assignment import COLOURS
 from minikafka.viz.views.cluster.snapshot import Reader, Row
 
 

@@ -19,7 +19,8 @@ from minikafka.simulator.account.history import (
 )
 from minikafka.simulator.account.members import Group
 from minikafka.trace import Call, Event
-from minikafka.viz.shared.trace_index import METADATA_TOPIC
+from minikafka.viz.kit.run import Run, check_choice
+from minikafka.viz.kit.trace_index import METADATA_TOPIC
 from minikafka.viz.views.cluster.routes import ROUTED, Routes
 from minikafka.viz.views.cluster.snapshot import (
     DEAD,
@@ -33,7 +34,6 @@ from minikafka.viz.views.cluster.snapshot import (
     Snapshot,
     nodes_of,
 )
-from minikafka.viz.views.run import Run, check_choice
 
 Place = tuple[Partition, str]  # a partition on a broker
 HOLDS = {"read": "assign", "dead": "silence", "": "revoke"}

@@ -7,8 +7,8 @@ from dataclasses import replace
 from statistics import median
 
 from minikafka.simulator.account.stall import Stall
+from minikafka.viz.kit.run import first_few, left_out, listed, paragraph
 from minikafka.viz.views.cluster.snapshot import Row, Snapshot
-from minikafka.viz.views.run import first_few, left_out, listed, paragraph
 
 MOST_BROKERS = 6
 MOST_ROWS = 6

@@ -50,7 +50,7 @@ class Reader:
     group: str  # "" for a consumer without a group
     offset: int | None  # its position, or else its group's committed offset, if either is known
     is_active: bool = True  # otherwise it is dead or paused, and still owns the partition
-    colour: int = 0  # see viz/shared/colour_assignment.py
+    colour: int = 0  # see viz/kit/colour_assignment.py
     is_committed: bool = False  # `offset` is the committed one
     is_closed: bool = False  # it is not active, because it has ended normally
     source: str = ""  # the broker from which it fetches

@@ -11,6 +11,9 @@ import traitlets
 from minikafka.node import MS
 from minikafka.simulator.listening.lock import exclusively, listeners
 from minikafka.simulator.simulator import Simulator
+from minikafka.viz.kit.run import Missing, Run, paragraph
+from minikafka.viz.kit.stall_words import GOALS
+from minikafka.viz.kit.waiting import stalls_in
 from minikafka.viz.views.cluster import words
 from minikafka.viz.views.cluster.film import Film, Replay, scene
 from minikafka.viz.views.cluster.live import Live
@@ -18,10 +21,7 @@ from minikafka.viz.views.cluster.past import Past
 from minikafka.viz.views.cluster.selection import Selection
 from minikafka.viz.views.cluster.snapshot import Snapshot
 from minikafka.viz.views.cluster.toy import ENDING, MOST_ACTS, OPENING, Toy
-from minikafka.viz.views.run import Missing, Run, paragraph
-from minikafka.viz.views.stall_words import GOALS
 from minikafka.viz.views.view import ClickedView, Part
-from minikafka.viz.views.waiting import stalls_in
 
 FRAME_S = 0.5
 STOPPED = "The simulator no longer listens, so the picture has stopped."

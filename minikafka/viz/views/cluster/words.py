@@ -8,10 +8,10 @@ from itertools import islice
 
 from minikafka.simulator.account.stall import Stall
 from minikafka.support.escaping import escaped
-from minikafka.viz.shared.reassignments import brokers_text
+from minikafka.viz.kit.reassignments import brokers_text
+from minikafka.viz.kit.run import counted, duration, listed, paragraph
+from minikafka.viz.kit.stall_words import stall_sentences
 from minikafka.viz.views.cluster.snapshot import DEAD, FAULTS, Row, Snapshot
-from minikafka.viz.views.run import counted, duration, listed, paragraph
-from minikafka.viz.views.stall_words import stall_sentences
 
 MOST_SENTENCES = 2
 NO_MAJORITY = "controllers have no majority"

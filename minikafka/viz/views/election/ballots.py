@@ -14,10 +14,9 @@ from typing import Any, NamedTuple, TypedDict
 from minikafka.node import MS, Request, Response
 from minikafka.simulator.account.history import ABSENT, cluster_of
 from minikafka.trace import NO_CAUSE, Event, Trace
-from minikafka.viz.scene.scene import Scene
-from minikafka.viz.scene.scene import scene as scene_of
-from minikafka.viz.shared.link_changes import together
-from minikafka.viz.shared.trace_index import (
+from minikafka.viz.kit.link_changes import together
+from minikafka.viz.kit.run import Missing, Run, counted, left_out
+from minikafka.viz.kit.trace_index import (
     LIFE,
     METADATA_TOPIC,
     QUORUM_FETCH,
@@ -26,8 +25,9 @@ from minikafka.viz.shared.trace_index import (
     api_of,
     exchange_of,
 )
+from minikafka.viz.scene.scene import Scene
+from minikafka.viz.scene.scene import scene as scene_of
 from minikafka.viz.views.replica_logs.partition import HARMS
-from minikafka.viz.views.run import Missing, Run, counted, left_out
 
 MOST_VOTERS = 5
 AFTERMATH_US = 500_000

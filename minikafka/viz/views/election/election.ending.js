@@ -1,10 +1,10 @@
 // The last step for a reader's run. It sums up the other steps (election.steps.js), and is the still picture.
 
-import { duration } from "../view.shapes.js";
+import { duration } from "../../kit/view.shapes.js";
 import { deposedSentence, isRefusedForLog, nodeAt, nodesWord, nodeWord, shortageOf } from "./election.steps.js";
 import { rivalsText } from "./election.words.js";
 import { sentences } from "../replica_logs/three_logs.words.js";
-import { DOWN, listOf, lookAt, UP } from "../../scene/scene.state.js";
+import { DOWN, listOf, lookAt, UP } from "../../kit/scene.state.js";
 
 const MOST_LISTED = 10; // the list of an election with more steps has only its main rounds
 

@@ -1,6 +1,6 @@
 // The film of an election: the parts of its replay (election.parts.js), and the points on the way to each.
 
-import { direct, fittingSteps } from "../view.director.js";
+import { direct, fittingSteps } from "../../kit/view.director.js";
 import { LONG_US, partsOf } from "./election.parts.js";
 import { progressOf, TRIP_US } from "./election.steps.js";
 

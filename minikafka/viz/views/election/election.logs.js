@@ -3,11 +3,11 @@
 //     node 1  [1][1] ┆ ┆ ┆ ┆  behind       A cell is a record, with the term in which it was written.
 //     node 2  [1][1][1][1]                 A dotted cell is a record that only a later log has.
 
-import { textWidth } from "../../widgets/drawing.js";
-import { GROUNDS } from "../../widgets/glyphs.js";
-import { CENTRED } from "../view.shapes.js";
+import { textWidth } from "../../kit/drawing.js";
+import { GROUNDS } from "../../kit/glyphs.js";
+import { CENTRED } from "../../kit/view.shapes.js";
 import { nodeWord } from "./election.steps.js";
-import { idOf, lookAt, UP } from "../../scene/scene.state.js";
+import { idOf, lookAt, UP } from "../../kit/scene.state.js";
 
 const COPY_US = 300_000; // a follower that has not caught up after this time is really behind
 const SHARED = 2; // records that all logs have, which are drawn before the first difference

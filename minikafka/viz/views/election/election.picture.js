@@ -1,11 +1,11 @@
 // One frame of Election: the nodes in a ring with their timers, the messages between them, and what stands around them.
 
-import { fitting, Picture, plural, textWidth } from "../../widgets/drawing.js";
-import { crown, cut, DEAD, ribbon, tick, timerRing } from "../../widgets/glyphs.js";
-import { between, CENTRED, duration, partOf, straightArrow } from "../view.shapes.js";
+import { fitting, Picture, plural, textWidth } from "../../kit/drawing.js";
+import { crown, cut, DEAD, ribbon, tick, timerRing } from "../../kit/glyphs.js";
+import { between, CENTRED, duration, partOf, straightArrow } from "../../kit/view.shapes.js";
 import { drawLogs, logsTall } from "./election.logs.js";
 import { nodeWord, progressOf } from "./election.steps.js";
-import { idOf, isStanding, lookAt, rowAt, UP } from "../../scene/scene.state.js";
+import { idOf, isStanding, lookAt, rowAt, UP } from "../../kit/scene.state.js";
 
 export const RADIUS = 42;
 const WIDE_FROM = 700; // a picture with room on both sides of the ring

@@ -1,6 +1,6 @@
 // The sentences of a replay that tell several steps of an election (election.steps.js) at once, or the wait before one.
 
-import { duration } from "../view.shapes.js";
+import { duration } from "../../kit/view.shapes.js";
 import {
   heardAt,
   isDeciding,

@@ -15,9 +15,9 @@ from minikafka.simulator.replay.fault_phrases import Act, parse_acts
 from minikafka.simulator.replay.stories import check_acts, play
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import trace_of
+from minikafka.viz.kit.run import Run, duration
+from minikafka.viz.kit.stall_words import GOALS
 from minikafka.viz.views.election.ballots import Quorum, Span
-from minikafka.viz.views.run import Run, duration
-from minikafka.viz.views.stall_words import GOALS
 from minikafka.viz.views.view import ClickedView, Part, refuse
 
 OPENING_MS = 2_900  # the built-in story opens just before the quorum's leader is killed

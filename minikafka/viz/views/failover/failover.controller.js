@@ -1,8 +1,8 @@
 // The controller's band above the logs: what it waits for, and what it has decided.
 
-import { fitting, textWidth } from "../../widgets/drawing.js";
-import { controllerRing, timerRing } from "../../widgets/glyphs.js";
-import { duration } from "../view.shapes.js";
+import { fitting, textWidth } from "../../kit/drawing.js";
+import { controllerRing, timerRing } from "../../kit/glyphs.js";
+import { duration } from "../../kit/view.shapes.js";
 import { handoverAt } from "../replica_logs/three_logs.moves.js";
 import { hasHeir, isHeld, isUnheard, LONG_US, missingMajority, timeOf } from "../replica_logs/three_logs.state.js";
 import { shortageOf, who, whoOf } from "../replica_logs/three_logs.words.js";

@@ -1,10 +1,10 @@
 // The view of a failover: the leader fails, another broker takes over, and the records survive or are lost.
 
-import { button, fitting } from "../../widgets/drawing.js";
-import { choice } from "../view.controls.js";
-import { moduleOf, View } from "../view.js";
-import { direct } from "../view.director.js";
-import { shortNames } from "../view.shapes.js";
+import { button, fitting } from "../../kit/drawing.js";
+import { choice } from "../../kit/view.controls.js";
+import { moduleOf, View } from "../../kit/view.js";
+import { direct } from "../../kit/view.director.js";
+import { shortNames } from "../../kit/view.shapes.js";
 import { drawAxis, drawDeletion } from "../replica_logs/three_logs.bars.js";
 import { filmSteps, firstEventOf, openingBefore } from "../replica_logs/three_logs.film.js";
 import { ThreeLogs } from "../replica_logs/three_logs.js";

@@ -9,9 +9,9 @@ from typing import Any
 import traitlets
 
 from minikafka.simulator.simulator import Simulator
+from minikafka.viz.kit.run import Missing
 from minikafka.viz.views.replica_logs.partition import HARMS, Replicas
 from minikafka.viz.views.replica_logs.three_logs import Choice, Plan, ThreeLogs, shop
-from minikafka.viz.views.run import Missing
 from minikafka.viz.views.view import Part
 
 ACKS = {"1": 1, "all": -1}

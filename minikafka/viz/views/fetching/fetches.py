@@ -24,8 +24,8 @@ from minikafka.simulator.account.reads import (
     results_of,
 )
 from minikafka.trace import Event
-from minikafka.viz.views.run import Run
-from minikafka.viz.views.timing import DEATHS, starts_of
+from minikafka.viz.kit.run import Run
+from minikafka.viz.kit.timing import DEATHS, starts_of
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.fetch import FetchRequest
 

@@ -1,9 +1,9 @@
 // The fetches of Fetching at their broker: each is a box, in which its batches pile up, each as high as its bytes.
 
-import { thousands } from "../../widgets/drawing.js";
-import { GROUNDS, timerRing } from "../../widgets/glyphs.js";
-import { duration, recordText } from "../view.shapes.js";
-import { bytesText, counted, joined, waitText } from "../view.timing.js";
+import { thousands } from "../../kit/drawing.js";
+import { GROUNDS, timerRing } from "../../kit/glyphs.js";
+import { duration, recordText } from "../../kit/view.shapes.js";
+import { bytesText, counted, joined, waitText } from "../../kit/view.timing.js";
 import { bytesIn, hasBegun, leavesBehind, partAt } from "./fetching.moves.js";
 import { enoughText, limitText } from "./fetching.places.js";
 

@@ -5,7 +5,7 @@
 // An *outcome* is the end of a `fetch`, a `poll`, or a state that `isFault`. A film counts those that it does not tell.
 // The end of a fetch may have a `wait`, which is an event too, and a `joint` form that tells both in one sentence.
 
-import { counted, outagesIn } from "../view.timing.js";
+import { counted, outagesIn } from "../../kit/view.timing.js";
 import { bytesIn, hasMemory, isHeld, killsIn, turnsOf } from "./fetching.moves.js";
 import { SLACK_US } from "./fetching.words.js";
 

@@ -2,7 +2,7 @@
 //
 //     events (fetching.events.js) ─► the first of each kind, with the other outcomes counted between them ─► steps
 
-import { direct, fittingSteps } from "../view.director.js";
+import { direct, fittingSteps } from "../../kit/view.director.js";
 import { eventsOf, RANK, repeatsText } from "./fetching.events.js";
 import { timetableOf, WITHIN_US } from "./fetching.moves.js";
 import { SLACK_US, summaryOf } from "./fetching.words.js";

@@ -2,13 +2,13 @@
 //
 // A frame has the film's `time`, whose fraction orders the moves of a µs, and `now`, which is that whole µs.
 
-import { Picture, thousands } from "../../widgets/drawing.js";
-import { cross, DEAD } from "../../widgets/glyphs.js";
-import { moduleOf } from "../view.js";
-import { labelsOn } from "../view.labels.js";
-import { between, clipped, partOf, straightArrow } from "../view.shapes.js";
-import { counted, drawAxis, drawCaptions, drawOutages, drawStrip } from "../view.timing.js";
-import { isWorkload, joined, STRIP_TALL, TimedView } from "../view.timing.js";
+import { Picture, thousands } from "../../kit/drawing.js";
+import { cross, DEAD } from "../../kit/glyphs.js";
+import { moduleOf } from "../../kit/view.js";
+import { labelsOn } from "../../kit/view.labels.js";
+import { between, clipped, partOf, straightArrow } from "../../kit/view.shapes.js";
+import { counted, drawAxis, drawCaptions, drawOutages, drawStrip } from "../../kit/view.timing.js";
+import { isWorkload, joined, STRIP_TALL, TimedView } from "../../kit/view.timing.js";
 import { drawFetch, drawLines, drawTimer } from "./fetching.boxes.js";
 import { filmOfScene } from "./fetching.film.js";
 import { hasBegun, hasMemory, isEmpty, killsIn, leavingOf, turnsOf } from "./fetching.moves.js";

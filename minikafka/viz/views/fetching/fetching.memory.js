@@ -1,6 +1,6 @@
 // The consumer's memory in Fetching: a pile that each answer makes higher, and each poll makes lower.
 
-import { READ, straightArrow, sum } from "../view.shapes.js";
+import { READ, straightArrow, sum } from "../../kit/view.shapes.js";
 import { hasBegun, isHeld } from "./fetching.moves.js";
 import { BELOW_FLOOR } from "./fetching.places.js";
 

@@ -5,7 +5,7 @@
 //
 // Much can happen in one µs, so the moves of a µs share it, in turn. Each has a `kind`, a `start` and an `end`.
 
-import { partOf, sum } from "../view.shapes.js";
+import { partOf, sum } from "../../kit/view.shapes.js";
 
 export const HELD_US = 1e3; // a shorter wait for poll is not drawn
 export const WITHIN_US = { first: 0.02, last: 0.98 }; // the part of a µs that its moves share

@@ -1,8 +1,8 @@
 // Where Fetching draws things. From the top: the log, the fetches at the broker, the consumer, and its memory.
 
-import { textWidth } from "../../widgets/drawing.js";
-import { sum } from "../view.shapes.js";
-import { bytesText, isWorkload, joined, leftOf, outagesIn, scaleOf, STRIP_TALL } from "../view.timing.js";
+import { textWidth } from "../../kit/drawing.js";
+import { sum } from "../../kit/view.shapes.js";
+import { bytesText, isWorkload, joined, leftOf, outagesIn, scaleOf, STRIP_TALL } from "../../kit/view.timing.js";
 import { bytesIn, hasMemory, isEmpty, isHeld } from "./fetching.moves.js";
 import { killsIn, leavingOf, turnsOf } from "./fetching.moves.js";
 import { SLACK_US } from "./fetching.words.js";

@@ -1,7 +1,7 @@
 // The records of Fetching as dots: in the log, on their way, and in the consumer's memory.
 
-import { GROUNDS } from "../../widgets/glyphs.js";
-import { between, CENTRED, READ, smooth, straightArrow } from "../view.shapes.js";
+import { GROUNDS } from "../../kit/glyphs.js";
+import { between, CENTRED, READ, smooth, straightArrow } from "../../kit/view.shapes.js";
 import { heldIn } from "./fetching.memory.js";
 import { bytesIn, hasBegun, hasMemory, isUnderWay, partAt } from "./fetching.moves.js";
 import { BELOW_FLOOR, PILL, pillWidth } from "./fetching.places.js";

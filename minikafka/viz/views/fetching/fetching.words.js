@@ -1,7 +1,7 @@
 // The captions and the summary of Fetching.
 
-import { thousands } from "../../widgets/drawing.js";
-import { counted, listed, outageText, waitText } from "../view.timing.js";
+import { thousands } from "../../kit/drawing.js";
+import { counted, listed, outageText, waitText } from "../../kit/view.timing.js";
 import { bytesIn, HELD_US } from "./fetching.moves.js";
 
 const MOST_CLAUSES = 5; // of reasons in the summary, where a piece of news counts twice

@@ -21,10 +21,9 @@ from minikafka.simulator.account.history import Batch, Key, Timeline
 from minikafka.simulator.account.kills import Kill
 from minikafka.simulator.account.reads import Read, ranges_of
 from minikafka.support.escaping import escaped
-from minikafka.viz.shared.kills import kills_text, kills_to_tell
-from minikafka.viz.views.fetching.fetches import Fetch, Fetches, Jump, Piece
-from minikafka.viz.views.run import Missing, Run, Texts, id_of, paragraph, settings_text
-from minikafka.viz.views.timing import (
+from minikafka.viz.kit.kills import kills_text, kills_to_tell
+from minikafka.viz.kit.run import Missing, Run, Texts, id_of, paragraph, settings_text
+from minikafka.viz.kit.timing import (
     MOST_DOTS,
     Choice,
     Outage,
@@ -33,7 +32,8 @@ from minikafka.viz.views.timing import (
     strip_of,
     unpadded_texts,
 )
-from minikafka.viz.views.waiting import empty_text, untold_kills, waits_in, waits_text
+from minikafka.viz.kit.waiting import empty_text, untold_kills, waits_in, waits_text
+from minikafka.viz.views.fetching.fetches import Fetch, Fetches, Jump, Piece
 from minikafka.wire.messages.list_offsets import ListOffsetsRequest
 
 MOST_FETCHES = 64

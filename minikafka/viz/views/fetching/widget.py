@@ -7,10 +7,10 @@ from collections.abc import Mapping
 from typing import Any
 
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.shared.shortened_timeouts import SHORTENED
+from minikafka.viz.kit.run import Run, counted, paragraph
+from minikafka.viz.kit.shortened_timeouts import SHORTENED
+from minikafka.viz.kit.timing import TIMES_MS, TimedView
 from minikafka.viz.views.fetching.story import Story
-from minikafka.viz.views.run import Run, counted, paragraph
-from minikafka.viz.views.timing import TIMES_MS, TimedView
 from minikafka.viz.views.view import Part
 from minikafka.viz.workload.arrivals import ChosenArrivals
 from minikafka.viz.workload.trial import Trial, run_trial

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from minikafka.simulator.account.members import Group
 from minikafka.simulator.account.reads import repeats_in
-from minikafka.viz.views.run import Run
+from minikafka.viz.kit.run import Run
 
 SECOND = 1_000_000
 

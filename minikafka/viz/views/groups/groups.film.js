@@ -4,9 +4,9 @@
 // the `rows`, the `members`, or the `rings` of their timers. The change is shown in the last `share` of that way.
 // If a sentence tells this very change, `act` is its kind.
 
-import { valueAt } from "../../scene/scene.state.js";
-import { direct, fittingSteps } from "../view.director.js";
-import { between, partOf } from "../view.shapes.js";
+import { valueAt } from "../../kit/scene.state.js";
+import { direct, fittingSteps } from "../../kit/view.director.js";
+import { between, partOf } from "../../kit/view.shapes.js";
 import { stripesWithin } from "../offsets/offsets.logs.js";
 
 const AS_WRITTEN = ["marker", "open", "aborted"]; // the marks that a record has before anybody reads it

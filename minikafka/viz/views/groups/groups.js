@@ -1,9 +1,9 @@
 // A group's members, and the logs whose positions and commits they hand over.
 
-import { button, element, fitting, Picture, textWidth } from "../../widgets/drawing.js";
-import { moduleOf, View } from "../view.js";
-import { momentOf } from "../view.director.js";
-import { CENTRED, clipped, partOf } from "../view.shapes.js";
+import { button, element, fitting, Picture, textWidth } from "../../kit/drawing.js";
+import { moduleOf, View } from "../../kit/view.js";
+import { momentOf } from "../../kit/view.director.js";
+import { CENTRED, clipped, partOf } from "../../kit/view.shapes.js";
 import {
   CAPTION,
   commitPost,
@@ -20,7 +20,7 @@ import { filmOf, frameOf } from "./groups.film.js";
 import { layoutOf, TAIL_GAP, tailOf } from "./groups.layout.js";
 import { DASHED, drawOwner, drawTravel } from "./groups.lines.js";
 import { drawTimes, EVENTS, hasChanges } from "./groups.time.js";
-import { DEAD, whoLook } from "../../widgets/glyphs.js";
+import { DEAD, whoLook } from "../../kit/glyphs.js";
 
 const NAMES = "ABCD";
 const FIRST_SCENE = "join C";

@@ -1,8 +1,8 @@
 // Where the things in Groups stand. From left to right: the partitions' names, their logs, their lags, the lines that
 // bend towards the owners, and the members.
 
-import { textWidth, thousands } from "../../widgets/drawing.js";
-import { shortNames } from "../view.shapes.js";
+import { textWidth, thousands } from "../../kit/drawing.js";
+import { shortNames } from "../../kit/view.shapes.js";
 import {
   axisOf,
   CAPTION,

@@ -1,6 +1,6 @@
 // What joins a log and a member in Groups: the line to its owner, and the records and commits that travel between them.
 
-import { between, partOf, pointAlong, smooth } from "../view.shapes.js";
+import { between, partOf, pointAlong, smooth } from "../../kit/view.shapes.js";
 import { strongOf } from "../offsets/offsets.logs.js";
 import { FLAG_MOVES_FROM, stripeAt } from "./groups.film.js";
 

@@ -1,9 +1,9 @@
 // The lane of time in Groups. times.py describes it.
 
-import { fitting, plural, textWidth } from "../../widgets/drawing.js";
-import { CENTRED, clipped, duration, roundUp, tickOf, unitOf } from "../view.shapes.js";
+import { fitting, plural, textWidth } from "../../kit/drawing.js";
+import { CENTRED, clipped, duration, roundUp, tickOf, unitOf } from "../../kit/view.shapes.js";
 import { Line, PHONE, strongOf } from "../offsets/offsets.logs.js";
-import { whoLook } from "../../widgets/glyphs.js";
+import { whoLook } from "../../kit/glyphs.js";
 
 // What has happened to a member, a broker or a topic. The first kinds get their labels first.
 export const EVENTS = {

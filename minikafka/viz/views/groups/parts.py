@@ -16,11 +16,11 @@ from itertools import chain, groupby
 
 from minikafka.simulator.account.history import Partition
 from minikafka.simulator.account.members import ENDS, Change
+from minikafka.viz.kit.run import moment_of
 from minikafka.viz.views.groups.plot import OUTAGES, RESETS, Handover, Plot
 from minikafka.viz.views.groups.sentences import Sentences
 from minikafka.viz.views.groups.timers import Timer
 from minikafka.viz.views.groups.ways import Instant, Part, Ways
-from minikafka.viz.views.run import moment_of
 from minikafka.wire.messages.offset_commit import OffsetCommitRequest
 
 USUAL_WORDS = 54  # in all parts, unless the causes need more

@@ -16,11 +16,11 @@ from minikafka.simulator.account.history import ABSENT, ADMINISTRATOR, NOT_YET, 
 from minikafka.simulator.account.kills import KILLS
 from minikafka.simulator.account.members import ENDS, SILENCES, Change, Group
 from minikafka.simulator.account.reads import Read, polled
-from minikafka.viz.shared.kills import STOPPED
+from minikafka.viz.kit.kills import STOPPED
+from minikafka.viz.kit.run import first_moment, moment_of
 from minikafka.viz.views.offsets.cursors import RESTARTED, lives_in
 from minikafka.viz.views.offsets.logs import Logs
 from minikafka.viz.views.offsets.reading import Reading
-from minikafka.viz.views.run import first_moment, moment_of
 
 POLL_LIMIT = "max_poll_interval_ms"
 DEFAULT_LIMIT_MS = ConsumerConfig.DEFAULTS[POLL_LIMIT]

@@ -12,14 +12,14 @@ from minikafka.simulator.account.members import CAUSES, ENDS, SILENCES, Change
 from minikafka.simulator.account.reads import Read, count_records
 from minikafka.simulator.account.texts import clipped
 from minikafka.simulator.account.waits import Wait
-from minikafka.viz.shared.labels import records_text
+from minikafka.viz.kit.labels import records_text
+from minikafka.viz.kit.run import counted, duration, listed, moment_of, paragraph, settings_text
+from minikafka.viz.kit.stall_words import stall_sentences
 from minikafka.viz.views.groups.plot import POLL_LIMIT, Plot, between
 from minikafka.viz.views.groups.timers import Timer
 from minikafka.viz.views.offsets.sentences import LARGE, skew_text, unfinished_text
 from minikafka.viz.views.offsets.sentences import Sentences as LogSentences
 from minikafka.viz.views.offsets.track import MOST_READERS
-from minikafka.viz.views.run import counted, duration, listed, moment_of, paragraph, settings_text
-from minikafka.viz.views.stall_words import stall_sentences
 
 MOST_WORDS = 23
 """The most words of a summary that still gets the sentence "Reading paused in … partitions"."""

@@ -14,6 +14,9 @@ from minikafka.simulator.account.history import Partition
 from minikafka.simulator.account.members import Group
 from minikafka.simulator.account.waits import Wait
 from minikafka.support.escaping import escaped
+from minikafka.viz.kit.run import Missing, Run, first_few, left_out, listed, paragraph
+from minikafka.viz.kit.timing import starts_of
+from minikafka.viz.kit.waiting import empty_text
 from minikafka.viz.views.groups.parts import OPENING_RANK, Parts
 from minikafka.viz.views.groups.plot import Plot
 from minikafka.viz.views.groups.sentences import Sentences
@@ -29,9 +32,6 @@ from minikafka.viz.views.offsets.logs import (
     choices_text,
 )
 from minikafka.viz.views.offsets.stripes import Look
-from minikafka.viz.views.run import Missing, Run, first_few, left_out, listed, paragraph
-from minikafka.viz.views.timing import starts_of
-from minikafka.viz.views.waiting import empty_text
 
 MOST_MEMBERS = 12
 

@@ -11,8 +11,8 @@ from minikafka.engine.consumer.config import ConsumerConfig
 from minikafka.node import MS
 from minikafka.simulator.account.history import NOT_YET, cluster_of
 from minikafka.simulator.account.members import SILENCES
+from minikafka.viz.kit.run import Run
 from minikafka.viz.views.groups.plot import Plot, between
-from minikafka.viz.views.run import Run
 
 SESSION = "session_timeout_ms"
 LEAST_STALL_US = 5_000_000  # a member that polls again sooner is only at work

@@ -11,8 +11,8 @@ from collections.abc import Iterable, Iterator
 from typing import TypedDict
 
 from minikafka.simulator.account.members import ENDS, SILENCES
+from minikafka.viz.kit.run import first_moment
 from minikafka.viz.views.groups.plot import Plot, Span
-from minikafka.viz.views.run import first_moment
 
 MOST_REBALANCES = 60
 MOST_EVENTS = 120

@@ -10,12 +10,12 @@ import traitlets
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.escaping import escaped
+from minikafka.viz.kit.run import Run
+from minikafka.viz.kit.waiting import waits_in
 from minikafka.viz.views.groups.costs import GroupCost, cost_of
 from minikafka.viz.views.groups.scenario import WARM_UP_MS, WORK_MS, GroupRun
 from minikafka.viz.views.groups.story import Story
-from minikafka.viz.views.run import Run
 from minikafka.viz.views.view import ONLY_BUILT_IN, Part, StoryView
-from minikafka.viz.views.waiting import waits_in
 
 ACT_MS = 2_500
 SCENES = {

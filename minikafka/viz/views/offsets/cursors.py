@@ -18,8 +18,8 @@ from minikafka.simulator.account.entries import EXITS
 from minikafka.simulator.account.history import ABSENT, Batch, Partition, Timeline
 from minikafka.simulator.account.kills import KILLS, kills_in, namesake_ends
 from minikafka.simulator.account.reads import Read, ranges_of
-from minikafka.viz.shared.kills import STOPPED
-from minikafka.viz.views.run import Run, moment_of
+from minikafka.viz.kit.kills import STOPPED
+from minikafka.viz.kit.run import Run, moment_of
 
 GAVE_UP = "gave up the partition"
 RESTARTED = "restarted"

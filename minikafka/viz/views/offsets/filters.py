@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from minikafka.viz.kit.run import check_choice, id_of
 from minikafka.viz.views.offsets.cursors import Deed
 from minikafka.viz.views.offsets.logs import Logs
-from minikafka.viz.views.run import check_choice, id_of
 
 
 class Choice:

@@ -8,10 +8,10 @@ from collections.abc import Iterable, Iterator
 from minikafka.simulator.account.history import ABSENT, ADMINISTRATOR, Batch, Partition
 from minikafka.simulator.account.sends import Write
 from minikafka.simulator.account.texts import text_of
+from minikafka.viz.kit.run import Run, first_moment, moment_of
 from minikafka.viz.views.offsets.cursors import Deed
 from minikafka.viz.views.offsets.duplicates import Sent
 from minikafka.viz.views.offsets.logs import Logs
-from minikafka.viz.views.run import Run, first_moment, moment_of
 
 
 def deeds_of(logs: Logs, partitions: list[Partition], equals: Iterable[Sent]) -> Iterator[Deed]:

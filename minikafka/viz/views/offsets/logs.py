@@ -26,11 +26,11 @@ from minikafka.simulator.account.reads import Read
 from minikafka.simulator.account.sends import Write
 from minikafka.support.escaping import escaped
 from minikafka.trace import Call
+from minikafka.viz.kit.run import Run, Texts, listed, texts_of
 from minikafka.viz.views.offsets.cursors import Cursors
 from minikafka.viz.views.offsets.skew import kept_writes
 from minikafka.viz.views.offsets.stripes import Looks, Marks, Stripe, add_marks, stripes_of
 from minikafka.viz.views.offsets.unfinished import unfinished_in
-from minikafka.viz.views.run import Run, Texts, listed, texts_of
 
 MOST_PARTITIONS = 24
 MOST_NAMED = 24  # the records of a longer log are too thin for their keys and values

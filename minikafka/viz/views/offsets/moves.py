@@ -17,10 +17,10 @@ from operator import itemgetter
 from typing import NamedTuple
 
 from minikafka.simulator.account.history import ABSENT, Partition
+from minikafka.viz.kit.run import first_moment
 from minikafka.viz.views.offsets.cursors import Deed
 from minikafka.viz.views.offsets.logs import MOST_EXACT, Logs
 from minikafka.viz.views.offsets.track import Track
-from minikafka.viz.views.run import first_moment
 
 MOST_MOVES = 48  # that play one after the other in a step
 SLICES = 12

@@ -5,7 +5,7 @@
 //     orders-0   [tea] [pie] [   ] ← shop    tall
 //                        ↑ audit reads 1 next    below
 
-import { sum } from "../view.shapes.js";
+import { sum } from "../../kit/view.shapes.js";
 import { axisOf, CAPTION, focusedAxisOf, marginOf, marksOf, nameOfLane, PHONE } from "./offsets.logs.js";
 import { strongOf, widest } from "./offsets.logs.js";
 import { NOTE, readersIn, recordsOf, tailOf } from "./offsets.readers.js";

@@ -3,9 +3,9 @@
 // All logs of a picture share one scale. As they get longer, a record is a cell with its name, then a cell without one,
 // and then a part of a stripe. Only the built-in story of Offsets has a scale on which a few records stay wide.
 
-import { fitting, plural, textWidth, thousands } from "../../widgets/drawing.js";
-import { CENTRED, clipped, recordAt, shortNames, sum } from "../view.shapes.js";
-import { DEAD, GROUNDS, whoLook } from "../../widgets/glyphs.js";
+import { fitting, plural, textWidth, thousands } from "../../kit/drawing.js";
+import { CENTRED, clipped, recordAt, shortNames, sum } from "../../kit/view.shapes.js";
+import { DEAD, GROUNDS, whoLook } from "../../kit/glyphs.js";
 
 export const KEYED = 32; // the least height of a cell with its key
 export const CAPTION = 24; // the height of the words above marked records

@@ -1,9 +1,9 @@
 // The frames of Offsets between two steps. The moves of the coming step (moves.py) are applied to the rows in their
 // order, so a frame has rows of the same form as a step has, and every label is drawn from them.
 
-import { textWidth } from "../../widgets/drawing.js";
-import { GROUNDS, whoLook } from "../../widgets/glyphs.js";
-import { between, CENTRED, clipped, partOf, pointAlong, recordAt, smooth } from "../view.shapes.js";
+import { textWidth } from "../../kit/drawing.js";
+import { GROUNDS, whoLook } from "../../kit/glyphs.js";
+import { between, CENTRED, clipped, partOf, pointAlong, recordAt, smooth } from "../../kit/view.shapes.js";
 import { legiblePartOf, stripesWithin } from "./offsets.logs.js";
 import { commitsIn, readersIn } from "./offsets.readers.js";
 

@@ -2,10 +2,10 @@
 //
 // While a pointer or a flag moves (offsets.moves.js), it is `at` a fraction of an offset, and its label follows it.
 
-import { fitting, plural, textWidth } from "../../widgets/drawing.js";
-import { between, clipped, shortNames, straightArrow } from "../view.shapes.js";
+import { fitting, plural, textWidth } from "../../kit/drawing.js";
+import { between, clipped, shortNames, straightArrow } from "../../kit/view.shapes.js";
 import { commitPost, PHONE, sizeOf } from "./offsets.logs.js";
-import { cross } from "../../widgets/glyphs.js";
+import { cross } from "../../kit/glyphs.js";
 
 export const NOTE = 18; // the height of a commit, a kill or a loss
 const LABEL = { gapOnRight: 8, gapOnLeft: 12, clearLeft: 9, clearRight: 13, descent: 4 };

@@ -11,10 +11,10 @@ from minikafka.simulator.account.history import NOT_YET, Batch, Partition
 from minikafka.simulator.account.reads import Place
 from minikafka.simulator.account.sends import Write
 from minikafka.simulator.account.texts import text_of
+from minikafka.viz.kit.run import Run
 from minikafka.viz.views.offsets.duplicates import Sent
 from minikafka.viz.views.offsets.logs import Stored, edges_of
 from minikafka.viz.views.offsets.stripes import Look
-from minikafka.viz.views.run import Run
 
 
 class Paint:

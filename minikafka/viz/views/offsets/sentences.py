@@ -8,15 +8,15 @@ from itertools import groupby
 
 from minikafka.simulator.account.history import ABSENT, Partition
 from minikafka.simulator.account.kills import Kill
-from minikafka.viz.shared.kills import STOPPED, kills_text
-from minikafka.viz.shared.labels import records_text
+from minikafka.viz.kit.kills import STOPPED, kills_text
+from minikafka.viz.kit.labels import records_text
+from minikafka.viz.kit.run import Run, listed, paragraph
 from minikafka.viz.views.offsets.cursors import ALL_ENDINGS, Deed
 from minikafka.viz.views.offsets.logs import Logs, record_of
 from minikafka.viz.views.offsets.series import Series
 from minikafka.viz.views.offsets.skew import is_skewed, record_counts
 from minikafka.viz.views.offsets.split_keys import split_keys
 from minikafka.viz.views.offsets.track import MOST_READERS
-from minikafka.viz.views.run import Run, listed, paragraph
 
 MOST_WORDS = 32  # in a summary, apart from kills and what is ALWAYS_TOLD
 ALWAYS_TOLD = ("lose", "miss", "drop", "reset", "alter", "equal")

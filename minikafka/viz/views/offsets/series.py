@@ -15,9 +15,9 @@ from typing import NamedTuple
 
 from minikafka.simulator.account.history import ABSENT, Batch, Partition, Timeline
 from minikafka.simulator.account.kills import KILLS, Kill
+from minikafka.viz.kit.run import first_moment, moment_of
 from minikafka.viz.views.offsets.cursors import RESTARTED, Cursor, Deed
 from minikafka.viz.views.offsets.track import Track
-from minikafka.viz.views.run import first_moment, moment_of
 
 STEP_COUNTS = (9, 7, 5)  # the most steps of each way to tell a run
 MOST_KILLS = 3  # that are sure to have a step

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator
 
 from minikafka.simulator.account.history import Partition
 from minikafka.simulator.account.sends import Write
-from minikafka.viz.views.run import Run
+from minikafka.viz.kit.run import Run
 
 
 def kept_writes(run: Run) -> Iterator[Write]:

@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from minikafka.simulator.account.sends import Write
 from minikafka.simulator.account.texts import text_of
+from minikafka.viz.kit.run import counted
 from minikafka.viz.views.offsets.logs import Logs
-from minikafka.viz.views.run import counted
 
 HASHES = " Client libraries can hash keys differently."
 

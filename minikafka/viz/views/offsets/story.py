@@ -8,7 +8,18 @@ from typing import NotRequired, TypedDict
 
 from minikafka.simulator.account.history import Partition
 from minikafka.simulator.account.kills import KILLS, Kill
-from minikafka.viz.shared.kills import kills_to_tell
+from minikafka.viz.kit.kills import kills_to_tell
+from minikafka.viz.kit.run import (
+    Missing,
+    Run,
+    Texts,
+    first_few,
+    first_moment,
+    left_out,
+    moment_of,
+    paragraph,
+)
+from minikafka.viz.kit.waiting import empty_text, untold_kills, waits_in, waits_text
 from minikafka.viz.views.offsets.cursors import Deed
 from minikafka.viz.views.offsets.duplicates import Sent, equals_in
 from minikafka.viz.views.offsets.filters import Choice
@@ -27,17 +38,6 @@ from minikafka.viz.views.offsets.sentences import ROUTINE, Sentences
 from minikafka.viz.views.offsets.series import pieces_of, series_of, tellings_of
 from minikafka.viz.views.offsets.skew import keyless_text
 from minikafka.viz.views.offsets.track import MOST_READERS, ReadRow, Track
-from minikafka.viz.views.run import (
-    Missing,
-    Run,
-    Texts,
-    first_few,
-    first_moment,
-    left_out,
-    moment_of,
-    paragraph,
-)
-from minikafka.viz.views.waiting import empty_text, untold_kills, waits_in, waits_text
 
 MOST_IN_ORDER = 40  # records in the comparison of sending order and reading order
 NOTABLE = (

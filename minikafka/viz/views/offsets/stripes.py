@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from minikafka.viz.shared.colour_assignment import COUNT
+from minikafka.viz.kit.colour_assignment import COUNT
 
 
 class Look(NamedTuple):

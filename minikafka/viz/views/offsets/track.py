@@ -7,14 +7,14 @@ from collections.abc import Iterator
 
 from minikafka.simulator.account.history import ABSENT, NOT_YET, Partition
 from minikafka.simulator.account.kills import Kill
-from minikafka.viz.shared.kills import counted_kills
+from minikafka.viz.kit.kills import counted_kills
+from minikafka.viz.kit.run import first_moment
 from minikafka.viz.views.offsets.cursors import Deed
 from minikafka.viz.views.offsets.filters import Choice
 from minikafka.viz.views.offsets.logs import Logs, Row, Stored, edges_of
 from minikafka.viz.views.offsets.reading import Reading
 from minikafka.viz.views.offsets.record_colours import Paint
 from minikafka.viz.views.offsets.stripes import Look, Marks
-from minikafka.viz.views.run import first_moment
 
 MOST_READERS = 3
 

@@ -16,7 +16,7 @@ from typing import NamedTuple
 from minikafka.simulator.account import Account
 from minikafka.simulator.account.entries import EXITS
 from minikafka.simulator.account.reads import Read
-from minikafka.viz.views.run import moment_of
+from minikafka.viz.kit.run import moment_of
 
 MOST_COMPARED = 500
 

@@ -10,9 +10,9 @@ import traitlets
 from minikafka.engine.admin import NewTopic
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
+from minikafka.viz.kit.run import Run
 from minikafka.viz.views.offsets.logs import MOST_NAMED
 from minikafka.viz.views.offsets.story import Film, Story
-from minikafka.viz.views.run import Run
 from minikafka.viz.views.view import ClickedView, Part
 
 ORDERS = ["tea", "cake", "soup", "tea", "pie", "bun", "tea", "rice", "jam", "egg", "ham", "fig"]

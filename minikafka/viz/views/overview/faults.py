@@ -8,10 +8,10 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from minikafka.simulator.account.clients import short_names
-from minikafka.viz.shared.link_changes import together
-from minikafka.viz.shared.trace_index import METADATA_TOPIC
-from minikafka.viz.views.run import Run
-from minikafka.viz.views.stall_words import SERVER, spoken
+from minikafka.viz.kit.link_changes import together
+from minikafka.viz.kit.run import Run
+from minikafka.viz.kit.stall_words import SERVER, spoken
+from minikafka.viz.kit.trace_index import METADATA_TOPIC
 
 WORDS = {
     "killed": "killed",

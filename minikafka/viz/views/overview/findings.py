@@ -25,20 +25,20 @@ from minikafka.simulator.account.sends import Send
 from minikafka.simulator.account.stall import GROUP, LONG_US, cost_of
 from minikafka.simulator.account.texts import text_of
 from minikafka.simulator.account.writes import Lot
-from minikafka.viz.shared.reassignments import (
+from minikafka.viz.kit.reassignments import (
     NEW,
     Reassignment,
     brokers_text,
     reassignments_of,
     standing_of,
 )
+from minikafka.viz.kit.run import counted, duration, moment_of, sentence_of
+from minikafka.viz.kit.stall_words import Told, spoken, told_of
+from minikafka.viz.kit.waiting import waits_in
 from minikafka.viz.views.offsets.logs import Logs
 from minikafka.viz.views.offsets.skew import is_skewed, kept_writes, record_counts
 from minikafka.viz.views.offsets.split_keys import split_keys
 from minikafka.viz.views.overview.readers import Reader
-from minikafka.viz.views.run import counted, duration, moment_of, sentence_of
-from minikafka.viz.views.stall_words import Told, spoken, told_of
-from minikafka.viz.views.waiting import waits_in
 
 MANY = 20
 """How many records a skewed partition, a lag or the part above a high watermark needs to count."""

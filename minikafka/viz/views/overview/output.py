@@ -27,12 +27,12 @@ def forms_of(sim: Simulator) -> dict[str, Any]:
 
 
 def display(sim: Simulator) -> None:
-    """Show a simulator's overview in JupyterLab, which needs two outputs (widgets/base.py).
+    """Show a simulator's overview in JupyterLab, which needs two outputs (notebook/base.py).
 
     Elsewhere it raises NotImplementedError, so that IPython uses `forms_of`.
     """
     if is_drawn(sim):
-        from minikafka.viz.widgets.cells import is_jupyterlab
+        from minikafka.viz.notebook.cells import is_jupyterlab
 
         if is_jupyterlab():
             return viz.Overview(sim)._ipython_display_()

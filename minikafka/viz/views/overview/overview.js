@@ -1,10 +1,10 @@
 // The overview: the partitions to scale, the lag over time, and the findings. scene.py describes the scene.
 
-import { element, flat, Picture, plural, shortened, textWidth, thousands, wrapped } from "../../widgets/drawing.js";
-import { renderer } from "../../widgets/frame.js";
-import { bracket, crown, DEAD, diamond, GROUNDS, whoLook } from "../../widgets/glyphs.js";
-import { View } from "../view.js";
-import { between, CENTRED, clipped, roundUp, shortNames, tickOf, unitOf } from "../view.shapes.js";
+import { element, flat, Picture, plural, shortened, textWidth, thousands, wrapped } from "../../kit/drawing.js";
+import { renderer } from "../../kit/frame.js";
+import { bracket, crown, DEAD, diamond, GROUNDS, whoLook } from "../../kit/glyphs.js";
+import { View } from "../../kit/view.js";
+import { between, CENTRED, clipped, roundUp, shortNames, tickOf, unitOf } from "../../kit/view.shapes.js";
 
 const BARS_PX = 190;
 const PLOT_PX = 96;

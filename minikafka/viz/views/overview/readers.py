@@ -18,11 +18,11 @@ from typing import Any
 
 from minikafka.simulator.account.history import ABSENT, NOT_YET, Batch, Log, Partition, Timeline
 from minikafka.simulator.account.reads import Read
-from minikafka.viz.shared.kills import STOPPED
+from minikafka.viz.kit.kills import STOPPED
+from minikafka.viz.kit.run import first_moment
 from minikafka.viz.views.offsets.cursors import Cursor
 from minikafka.viz.views.offsets.logs import Logs
 from minikafka.viz.views.offsets.reading import Reading
-from minikafka.viz.views.run import first_moment
 
 END = NOT_YET - 1
 

@@ -13,12 +13,12 @@ from typing import TypedDict
 
 from minikafka.simulator.account.history import ABSENT, Log, Partition
 from minikafka.simulator.account.reads import repeats_in
-from minikafka.viz.shared.colour_assignment import Colours
+from minikafka.viz.kit.colour_assignment import Colours
+from minikafka.viz.kit.run import Run, first_few, left_out, listed
+from minikafka.viz.kit.stall_words import spoken
 from minikafka.viz.views.overview.faults import Fault, faults_of
 from minikafka.viz.views.overview.findings import Findings, partitions_of
 from minikafka.viz.views.overview.readers import Reader, batches_with_records
-from minikafka.viz.views.run import Run, first_few, left_out, listed
-from minikafka.viz.views.stall_words import spoken
 
 MOST_TOPICS = 5
 MOST_PARTITIONS = 60

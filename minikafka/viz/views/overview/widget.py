@@ -9,11 +9,11 @@ import traitlets
 
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.escaping import escaped
+from minikafka.viz.kit.run import Run, counted, duration, paragraph
 from minikafka.viz.views.offsets.logs import Logs
 from minikafka.viz.views.overview.findings import Findings, records_in
 from minikafka.viz.views.overview.readers import readers_of
 from minikafka.viz.views.overview.scene import scene_of
-from minikafka.viz.views.run import Run, counted, duration, paragraph
 from minikafka.viz.views.view import View
 
 MOST_FINDINGS = 3

@@ -8,11 +8,11 @@
 //
 // Each second of the model (pipelines.model.js) is a step of the film. A frame draws the `world` of the coming step.
 
-import { button, Picture, plural, textWidth } from "../../widgets/drawing.js";
-import { batchBox, crack, cross, cut, freeSlot, notched, pointer, tag } from "../../widgets/glyphs.js";
-import { direct } from "../view.director.js";
-import { moduleOf, View } from "../view.js";
-import { between } from "../view.shapes.js";
+import { button, Picture, plural, textWidth } from "../../kit/drawing.js";
+import { batchBox, crack, cross, cut, freeSlot, notched, pointer, tag } from "../../kit/glyphs.js";
+import { direct } from "../../kit/view.director.js";
+import { moduleOf, View } from "../../kit/view.js";
+import { between } from "../../kit/view.shapes.js";
 import { BUFFER, statesOf } from "./pipelines.model.js";
 
 const CLICK_S = 12; // the time that passes after a click

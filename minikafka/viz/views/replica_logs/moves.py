@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import TypedDict
 
 from minikafka.simulator.account.history import NOT_YET, Partition
-from minikafka.viz.shared.reassignments import Reassignment
+from minikafka.viz.kit.reassignments import Reassignment
 
 
 class Move(TypedDict):

@@ -8,12 +8,12 @@ from typing import Any
 from minikafka.node import MS
 from minikafka.record.batch import read_header
 from minikafka.simulator.account.sends import Write
-from minikafka.viz.shared.labels import NEW_TIMESTAMP, records_text
-from minikafka.viz.shared.reassignments import brokers_text
-from minikafka.viz.shared.shortened_timeouts import KAFKA_MS, is_shortened
+from minikafka.viz.kit.labels import NEW_TIMESTAMP, records_text
+from minikafka.viz.kit.reassignments import brokers_text
+from minikafka.viz.kit.run import left_out, sentence_of, settings_text
+from minikafka.viz.kit.shortened_timeouts import KAFKA_MS, is_shortened
 from minikafka.viz.views.replica_logs.partition import DEATHS, Replicas
 from minikafka.viz.views.replica_logs.scene import Scene
-from minikafka.viz.views.run import left_out, sentence_of, settings_text
 
 USUAL = {"min.insync.replicas": "1", "unclean.leader.election.enable": "false"}
 

@@ -12,10 +12,10 @@ from typing import Any
 
 from minikafka.simulator.account.history import NOT_YET, Partition, Timeline, cluster_of
 from minikafka.simulator.account.sends import Write
-from minikafka.viz.shared.reassignments import reassignments_of
+from minikafka.viz.kit.reassignments import reassignments_of
+from minikafka.viz.kit.run import Run, first_moment
 from minikafka.viz.views.replica_logs.moves import move_of
 from minikafka.viz.views.replica_logs.scene import Milestone, Milestones
-from minikafka.viz.views.run import Run, first_moment
 
 DEATHS = ("killed", "crashed")
 HARMS = (*DEATHS, "stopped", "paused", "cut")

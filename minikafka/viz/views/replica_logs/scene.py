@@ -19,11 +19,11 @@ from minikafka.record.batch import batches, read_header
 from minikafka.simulator.account.history import Copy, Log, Timeline
 from minikafka.simulator.account.reads import results_of
 from minikafka.simulator.account.sends import Attempt, Send, Write
-from minikafka.viz.shared.link_changes import together
-from minikafka.viz.shared.trace_index import LIFE, harm_of
+from minikafka.viz.kit.link_changes import together
+from minikafka.viz.kit.run import Texts, first_few, texts_of
+from minikafka.viz.kit.trace_index import LIFE, harm_of
 from minikafka.viz.views.replica_logs import amounts as amounts
 from minikafka.viz.views.replica_logs.moves import Move, decided_isrs, leaders_with
-from minikafka.viz.views.run import Texts, first_few, texts_of
 from minikafka.wire.messages.fetch import FetchRequest, FetchResponse
 
 if TYPE_CHECKING:

@@ -4,10 +4,10 @@
 //      broker 2 ♛ ░░░░░░░░░░░░░░░░░░░░░░░░░░░░░
 //      broker 3   ░░░░░░ ╌╌╌╌ 300 behind ╌╌╌╌╌╌
 
-import { fitting, plural, textWidth } from "../../widgets/drawing.js";
-import { cross, GROUNDS } from "../../widgets/glyphs.js";
-import { valueAt } from "../../scene/scene.state.js";
-import { between, CENTRED } from "../view.shapes.js";
+import { fitting, plural, textWidth } from "../../kit/drawing.js";
+import { cross, GROUNDS } from "../../kit/glyphs.js";
+import { valueAt } from "../../kit/scene.state.js";
+import { between, CENTRED } from "../../kit/view.shapes.js";
 import { hasReplica, JUST, lagOf, partingOf, stretchesAt } from "./three_logs.state.js";
 import { deletedOf, named } from "./three_logs.words.js";
 

@@ -5,9 +5,9 @@
 //
 // `motions` holds the run's `messages` (three_logs.messages.js) and `silences` (three_logs.silences.js).
 
-import { direct, fittingSteps } from "../view.director.js";
-import { between } from "../view.shapes.js";
-import { valueAt } from "../../scene/scene.state.js";
+import { direct, fittingSteps } from "../../kit/view.director.js";
+import { between } from "../../kit/view.shapes.js";
+import { valueAt } from "../../kit/scene.state.js";
 import { BARRIER, shareAt } from "./three_logs.messages.js";
 import { waitWords } from "./three_logs.silences.js";
 import { grouped, JUST, LONG_US, momentBefore, timeOf } from "./three_logs.state.js";

@@ -5,8 +5,8 @@
 //      shop  ── pie ─► │ broker 2 ♛ tea  cake │
 //                      │ broker 3   tea       │
 
-import { Picture } from "../../widgets/drawing.js";
-import { between, straightArrow } from "../view.shapes.js";
+import { Picture } from "../../kit/drawing.js";
+import { between, straightArrow } from "../../kit/view.shapes.js";
 import { tallestProducer } from "./three_logs.producer.js";
 import { harmOf, hasReplica, isAssigned, isCut, isVacant, JUST, leaderAt, momentBefore } from "./three_logs.state.js";
 

@@ -1,7 +1,7 @@
 // The links between the producer and the brokers: the arrows of those that work, and the cuts.
 
-import { cut } from "../../widgets/glyphs.js";
-import { pointAlong } from "../view.shapes.js";
+import { cut } from "../../kit/glyphs.js";
+import { pointAlong } from "../../kit/view.shapes.js";
 import { ANSWERS, REQUESTS } from "./three_logs.js";
 import { harmOf, isCut, isHeld, isVacant, stretchesAt } from "./three_logs.state.js";
 

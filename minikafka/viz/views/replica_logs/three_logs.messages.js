@@ -4,7 +4,7 @@
 // the moments at which it `left` and `arrived`. Its `stops` are [time, share of its way]. A `barrier` holds it up at the
 // share BARRIER: a "cut" link, or the "door" of a broker that is down, paused or busy. It `isLost` if it ends there.
 
-import { between } from "../view.shapes.js";
+import { between } from "../../kit/view.shapes.js";
 import { cellsAt, harmOf, isDropped, isHeld, listedWrites, momentBefore, timeOf } from "./three_logs.state.js";
 
 export const BARRIER = 0.5;

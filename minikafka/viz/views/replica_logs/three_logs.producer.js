@@ -1,9 +1,9 @@
 // The producer's box: what has become of each record, or in a long run, of how many.
 
-import { textWidth } from "../../widgets/drawing.js";
-import { GROUNDS, tag, tick } from "../../widgets/glyphs.js";
-import { valueAt } from "../../scene/scene.state.js";
-import { between, clipped, duration, shortNames } from "../view.shapes.js";
+import { textWidth } from "../../kit/drawing.js";
+import { GROUNDS, tag, tick } from "../../kit/glyphs.js";
+import { valueAt } from "../../kit/scene.state.js";
+import { between, clipped, duration, shortNames } from "../../kit/view.shapes.js";
 import { isPending, JUST, LONG_US, timeOf } from "./three_logs.state.js";
 
 const HEADING = 34;

@@ -23,15 +23,15 @@ from minikafka.simulator.replay.fault_phrases import parse_acts
 from minikafka.simulator.replay.stories import Story, check_acts, play
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import trace_of
+from minikafka.viz.kit.labels import records_text
+from minikafka.viz.kit.run import Missing, Run, paragraph
+from minikafka.viz.kit.waiting import empty_text
 from minikafka.viz.scene.scene import Price
 from minikafka.viz.scene.scene import scene as scene_of
-from minikafka.viz.shared.labels import records_text
 from minikafka.viz.views.replica_logs.notes import SmallPrint
 from minikafka.viz.views.replica_logs.partition import Replicas
 from minikafka.viz.views.replica_logs.scene import Excerpt
-from minikafka.viz.views.run import Missing, Run, paragraph
 from minikafka.viz.views.view import StoryView
-from minikafka.viz.views.waiting import empty_text
 
 ORDERS = ("tea", "cake", "pie", "soup", "bun")
 SEED = 3

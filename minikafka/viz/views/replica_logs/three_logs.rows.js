@@ -1,9 +1,9 @@
 // A broker's row: its name, its role, its records, and the timer that runs while it is silent.
 
-import { fitting } from "../../widgets/drawing.js";
-import { crack, cross, crown, DEAD, GROUNDS, timerRing } from "../../widgets/glyphs.js";
-import { valueAt } from "../../scene/scene.state.js";
-import { between, CENTRED, clipped, duration, recordAt, shortNames, smooth } from "../view.shapes.js";
+import { fitting } from "../../kit/drawing.js";
+import { crack, cross, crown, DEAD, GROUNDS, timerRing } from "../../kit/glyphs.js";
+import { valueAt } from "../../kit/scene.state.js";
+import { between, CENTRED, clipped, duration, recordAt, shortNames, smooth } from "../../kit/view.shapes.js";
 import { drawBar } from "./three_logs.bars.js";
 import { isCatchingUp, outsiderRoles } from "./three_logs.moves.js";
 import {

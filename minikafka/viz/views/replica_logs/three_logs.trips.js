@@ -3,9 +3,9 @@
 // A message's route has the points `before` and `after` the place at which a barrier would stop it. Without a
 // barrier, it reaches that place at the share `turn` of its time, or else it moves evenly.
 
-import { textWidth } from "../../widgets/drawing.js";
-import { cross, DEAD, GROUNDS, tick } from "../../widgets/glyphs.js";
-import { between, clipped, pointAlong, recordAt, valueOf } from "../view.shapes.js";
+import { textWidth } from "../../kit/drawing.js";
+import { cross, DEAD, GROUNDS, tick } from "../../kit/glyphs.js";
+import { between, clipped, pointAlong, recordAt, valueOf } from "../../kit/view.shapes.js";
 import { ANSWERS, REQUESTS } from "./three_logs.js";
 import { CUT_AT } from "./three_logs.links.js";
 import { BARRIER, shareAt } from "./three_logs.messages.js";

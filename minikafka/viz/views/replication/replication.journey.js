@@ -1,9 +1,9 @@
 // The numbered messages of the batch that Replication follows. They belong to its moment, so they are drawn only if the
 // run ends with that batch.
 
-import { fitting, textWidth } from "../../widgets/drawing.js";
-import { callOut } from "../../widgets/glyphs.js";
-import { between, CENTRED, straightArrow } from "../view.shapes.js";
+import { fitting, textWidth } from "../../kit/drawing.js";
+import { callOut } from "../../kit/glyphs.js";
+import { between, CENTRED, straightArrow } from "../../kit/view.shapes.js";
 import { ANSWERS, REQUESTS } from "../replica_logs/three_logs.js";
 import { shareAt } from "../replica_logs/three_logs.messages.js";
 import { cellsAt, isHeld, isrMoves, timeOf } from "../replica_logs/three_logs.state.js";

@@ -1,9 +1,9 @@
 // The leader's high watermark, as a line through all logs, and the consumer that may read up to it.
 
-import { fitting, textWidth } from "../../widgets/drawing.js";
-import { callOut, pointer } from "../../widgets/glyphs.js";
-import { valueAt } from "../../scene/scene.state.js";
-import { between, clipped, smooth } from "../view.shapes.js";
+import { fitting, textWidth } from "../../kit/drawing.js";
+import { callOut, pointer } from "../../kit/glyphs.js";
+import { valueAt } from "../../kit/scene.state.js";
+import { between, clipped, smooth } from "../../kit/view.shapes.js";
 import { drawAxis } from "../replica_logs/three_logs.bars.js";
 import { leaderAt, LONG_US, timeOf } from "../replica_logs/three_logs.state.js";
 import { named, shortageOf } from "../replica_logs/three_logs.words.js";

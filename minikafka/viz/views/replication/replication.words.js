@@ -1,7 +1,7 @@
 // The facts about the batch that Replication follows, and the sentences that sum them up.
 
-import { plural } from "../../widgets/drawing.js";
-import { listOf, valueAt } from "../../scene/scene.state.js";
+import { plural } from "../../kit/drawing.js";
+import { listOf, valueAt } from "../../kit/scene.state.js";
 import { isPlanned, lastMoveOf } from "../replica_logs/three_logs.moves.js";
 import {
   harmOf,

@@ -9,9 +9,9 @@ import traitlets
 
 from minikafka.simulator.account.history import NOT_YET
 from minikafka.simulator.simulator import Simulator
+from minikafka.viz.kit.run import Missing
 from minikafka.viz.views.replica_logs.partition import Replicas
 from minikafka.viz.views.replica_logs.three_logs import Choice, Plan, ThreeLogs, shop
-from minikafka.viz.views.run import Missing
 from minikafka.viz.views.view import Part
 
 DELAYS_MS = (20, 50, 100, 200)

@@ -23,7 +23,7 @@ from minikafka.record.batch import read_header
 from minikafka.simulator.account.history import NOT_YET, Copy, Partition, Segment
 from minikafka.simulator.account.log_history import Timeline
 from minikafka.tiny.segments import INDEX_INTERVAL_BYTES
-from minikafka.viz.views.run import Missing, Run, Texts, first_few, settings_text, texts_of
+from minikafka.viz.kit.run import Missing, Run, Texts, first_few, settings_text, texts_of
 from minikafka.viz.views.segments.configs import configs_of
 from minikafka.viz.views.segments.search import Batch, Damage, Search, find_offset
 

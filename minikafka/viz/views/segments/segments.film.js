@@ -1,7 +1,7 @@
 // The film of a log: which of the points from segments.points.js are told, and by which sentences.
 
-import { fittingSteps } from "../view.director.js";
-import { sum } from "../view.shapes.js";
+import { fittingSteps } from "../../kit/view.director.js";
+import { sum } from "../../kit/view.shapes.js";
 import { batchesBetween, crossingIn, pointsOf } from "./segments.points.js";
 import { shareOf } from "./segments.ruler.js";
 import { appendSentence, closedBy, copySentence, endSentence } from "./segments.words.js";

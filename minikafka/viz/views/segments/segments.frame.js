@@ -5,7 +5,7 @@
 //     dropping   the `offsets` that are going, the `part` that has gone, and whether they are lost
 //     checked    the byte of the active file up to which recovery has checked it
 
-import { between } from "../view.shapes.js";
+import { between } from "../../kit/view.shapes.js";
 import { aged, rewound, withDeletions } from "./segments.ruler.js";
 import { activeRow } from "./segments.words.js";
 

@@ -1,9 +1,9 @@
 // Files fill and roll, a search jumps by the index and then walks, and recovery cuts off what is damaged.
 
-import { button, element } from "../../widgets/drawing.js";
-import { slider } from "../view.controls.js";
-import { direct } from "../view.director.js";
-import { moduleOf, View } from "../view.js";
+import { button, element } from "../../kit/drawing.js";
+import { slider } from "../../kit/view.controls.js";
+import { direct } from "../../kit/view.director.js";
+import { moduleOf, View } from "../../kit/view.js";
 import { appendOf, replayOf, stillAt } from "./segments.film.js";
 import { layoutOf, scaleOf, TALL } from "./segments.layout.js";
 import { drawFrame } from "./segments.picture.js";

@@ -1,7 +1,7 @@
 // Where the files and their batches are, and the box of a batch.
 
-import { textWidth } from "../../widgets/drawing.js";
-import { between, CENTRED, sum } from "../view.shapes.js";
+import { textWidth } from "../../kit/drawing.js";
+import { between, CENTRED, sum } from "../../kit/view.shapes.js";
 
 export const TALL = 28; // of a batch
 export const MARGIN = 8; // to the right of a full file

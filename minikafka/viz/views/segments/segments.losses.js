@@ -1,9 +1,9 @@
 // What was cut off a file, and which of its bytes are on the disk.
 
-import { fitting } from "../../widgets/drawing.js";
-import { DEAD } from "../../widgets/glyphs.js";
-import { labelsOn } from "../view.labels.js";
-import { between, CENTRED } from "../view.shapes.js";
+import { fitting } from "../../kit/drawing.js";
+import { DEAD } from "../../kit/glyphs.js";
+import { labelsOn } from "../../kit/view.labels.js";
+import { between, CENTRED } from "../../kit/view.shapes.js";
 import { cutIn, drawBatch, dropOf, TALL } from "./segments.layout.js";
 import { range } from "./segments.words.js";
 

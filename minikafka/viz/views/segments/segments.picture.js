@@ -1,8 +1,8 @@
 // One frame: a heading, the ruler, and a row for each file.
 
-import { fileName, fitting, Picture, sizeText, textWidth, thousands } from "../../widgets/drawing.js";
-import { cross, GROUNDS, pin } from "../../widgets/glyphs.js";
-import { between, clipped, pointAlong, READ, recordText, smooth, valueOf } from "../view.shapes.js";
+import { fileName, fitting, Picture, sizeText, textWidth, thousands } from "../../kit/drawing.js";
+import { cross, GROUNDS, pin } from "../../kit/glyphs.js";
+import { between, clipped, pointAlong, READ, recordText, smooth, valueOf } from "../../kit/view.shapes.js";
 import { frameOf } from "./segments.frame.js";
 import { cutIn, drawBatch, dropOf, layoutOf, NAME_LEFT, scaleOf, TALL } from "./segments.layout.js";
 import { drawCut, drawSafety, LOST } from "./segments.losses.js";

@@ -2,10 +2,10 @@
 //
 // Its `stage` is 1 when the first file is picked, 2 after the check, 3 when the damage is named, and 4 after the cut.
 
-import { fileName, plural, sizeText, thousands } from "../../widgets/drawing.js";
-import { cross } from "../../widgets/glyphs.js";
-import { labelsOn } from "../view.labels.js";
-import { between, partOf, smooth, sum } from "../view.shapes.js";
+import { fileName, plural, sizeText, thousands } from "../../kit/drawing.js";
+import { cross } from "../../kit/glyphs.js";
+import { labelsOn } from "../../kit/view.labels.js";
+import { between, partOf, smooth, sum } from "../../kit/view.shapes.js";
 import { drawBatch, TALL } from "./segments.layout.js";
 import { drawTorn, LOST } from "./segments.losses.js";
 import { drawPick } from "./segments.search.js";

@@ -1,9 +1,9 @@
 // All files of a log by their age or their bytes, against the limit of retention. See ruler.py.
 
-import { fileName, plural, sizeText } from "../../widgets/drawing.js";
-import { GROUNDS } from "../../widgets/glyphs.js";
-import { between, duration, sum } from "../view.shapes.js";
-import { labelsOn } from "../view.labels.js";
+import { fileName, plural, sizeText } from "../../kit/drawing.js";
+import { GROUNDS } from "../../kit/glyphs.js";
+import { between, duration, sum } from "../../kit/view.shapes.js";
+import { labelsOn } from "../../kit/view.labels.js";
 import { drawDraining, MARGIN, TALL } from "./segments.layout.js";
 
 const BARS_TOP = 54;

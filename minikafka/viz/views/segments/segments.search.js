@@ -1,8 +1,8 @@
 // The search for an offset or a timestamp (search.py). Its `stage` is 1 when the file is picked, 2 after the jump, and 3 after the walk.
 
-import { fitting, textWidth, thousands } from "../../widgets/drawing.js";
-import { arrowHead, callOut } from "../../widgets/glyphs.js";
-import { between, partOf, READ, smooth, straightArrow } from "../view.shapes.js";
+import { fitting, textWidth, thousands } from "../../kit/drawing.js";
+import { arrowHead, callOut } from "../../kit/glyphs.js";
+import { between, partOf, READ, smooth, straightArrow } from "../../kit/view.shapes.js";
 import { drawBatch, TALL } from "./segments.layout.js";
 import { range } from "./segments.words.js";
 

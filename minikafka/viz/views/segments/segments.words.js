@@ -1,7 +1,7 @@
 // The sentences and the labels of Segments.
 
-import { fileName, plural, thousands } from "../../widgets/drawing.js";
-import { duration } from "../view.shapes.js";
+import { fileName, plural, thousands } from "../../kit/drawing.js";
+import { duration } from "../../kit/view.shapes.js";
 import { overdueUs } from "./segments.ruler.js";
 
 // Why a file was closed or deleted: in full, and for a narrow picture.

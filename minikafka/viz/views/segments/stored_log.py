@@ -6,7 +6,7 @@ from contextlib import suppress
 from itertools import islice, pairwise
 
 from minikafka.engine.log.index import NO_TIMESTAMP
-from minikafka.viz.views.run import Missing, counted, first_few, texts_of
+from minikafka.viz.kit.run import Missing, counted, first_few, texts_of
 from minikafka.viz.views.segments.directory import Directory, StoredFile
 from minikafka.viz.views.segments.files import (
     MOST_BOXES,

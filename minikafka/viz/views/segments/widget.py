@@ -15,7 +15,8 @@ from minikafka.simulator.account.history import Partition
 from minikafka.simulator.disk import MemoryFiles
 from minikafka.simulator.simulator import Simulator
 from minikafka.tiny.tasks import Tasks
-from minikafka.viz.views.run import Missing, Run, counted
+from minikafka.viz.kit.run import Missing, Run, counted
+from minikafka.viz.kit.waiting import empty_text
 from minikafka.viz.views.segments.files import (
     MOST_BOXES,
     MOST_ENTRIES,
@@ -29,7 +30,6 @@ from minikafka.viz.views.segments.recovery import Outcome
 from minikafka.viz.views.segments.ruler import Ruler, Rulers
 from minikafka.viz.views.segments.search import Search, walk
 from minikafka.viz.views.view import ClickedView, Part
-from minikafka.viz.views.waiting import empty_text
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.fetch import FetchRequest
 from minikafka.wire.topics import partitions_of, with_partitions

@@ -19,7 +19,7 @@ from minikafka.lab import LiveChart
 from minikafka.lab.course.helpers.live_chart_widgets import Stage
 from minikafka.viz import Offsets
 from minikafka.viz.course.widget import Prediction
-from minikafka.viz.widgets import cells
+from minikafka.viz.notebook import cells
 
 
 def bars(count, kind=go.Bar, is_large=False):

@@ -10,7 +10,7 @@ from minikafka.lab.course.build_kafka.judging import Run, batch, story
 from minikafka.lab.course.build_kafka.stories.segments import listed
 from minikafka.node import MS
 from minikafka.record.batch import BatchHeader, read_header
-from minikafka.viz.views.run import counted
+from minikafka.viz.kit.run import counted
 
 KEYS = b"bob", b"kim"
 """They belong to the partitions 0 and 1 of two."""

@@ -8,7 +8,7 @@ from minikafka import viz
 from minikafka.lab.course.build_kafka.judging import Job, Run, batch, stages, story
 from minikafka.lab.course.build_kafka.stories.broker import commit, start_slow
 from minikafka.node import MS
-from minikafka.viz.views.run import counted
+from minikafka.viz.kit.run import counted
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.topics import partitions_of
 

@@ -3,7 +3,7 @@
 import { textWidth } from "./drawing.js";
 import { stablePost, transactionBox } from "./glyphs.js";
 
-// The state of each transactional batch in one log, and its last stable offset (`states_at` in viz/shared/transactions.py).
+// The state of each transactional batch in one log, and its last stable offset (`states_at` in viz/kit/transactions.py).
 // The result is null for a log that never has a transaction.
 export function transactionsAt(rows, now, start, high) {
   if (!rows.length) return null;

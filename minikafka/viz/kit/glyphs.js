@@ -16,7 +16,7 @@ export const GROUNDS = {
   gone: { fill: "none", stroke: "edge", stroke_width: 1, stroke_dasharray: "2 2.5" },
 };
 
-// The look of a key, a member or a transaction. `colour` is its number from viz/shared/colour_assignment.py, or 0 for grey.
+// The look of a key, a member or a transaction. `colour` is its number from viz/kit/colour_assignment.py, or 0 for grey.
 export const whoLook = colour =>
   colour ? { fill: `who-${colour}-soft`, stroke: `who-${colour}`, stroke_width: 1.5 } : GROUNDS.committed;
 

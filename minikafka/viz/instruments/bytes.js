@@ -12,7 +12,7 @@
 // The cursor is a byte and its row. Only the visible lines of bytes are in the DOM, so a 1 MB frame opens as
 // fast as a small one.
 
-import { actOn, element, plural } from "./drawing.js";
+import { actOn, element, plural } from "../kit/drawing.js";
 
 const LINES_AT_ONCE = 120;
 const LINE_PX = 20;

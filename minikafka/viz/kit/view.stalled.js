@@ -1,6 +1,6 @@
 // The line above a view's caption, which says who waits and why. `Stalled` in waiting.py describes its state.
 
-import { element } from "../widgets/drawing.js";
+import { element } from "./drawing.js";
 import { duration } from "./view.shapes.js";
 
 const wordsOf = ([, , began, before, after], time) => before + duration(time - began) + after;

@@ -10,7 +10,7 @@ def states_at(rows: Sequence[Sequence[Any]], now: int, high: int) -> tuple[dict[
     """The state of each transactional offset in one log, and the log's last stable offset.
 
     `rows` are `Lane.transactions`, and `high` is the high watermark. A state is "open", "commit" or
-    "abort", or "C" or "A" for a marker. widgets/transactions.js has the same function.
+    "abort", or "C" or "A" for a marker. kit/transactions.js has the same function.
     """
     states, stable = {}, high
     markers: dict[int, tuple[int, str]] = {}  # the next one of each producer

@@ -23,7 +23,7 @@ import {
   runsCell,
   sizeTo,
   SVG,
-} from "./drawing.js";
+} from "../kit/drawing.js";
 
 const MIN_GAP_MS = 340;
 export const MAX_GAP_MS = 1100;

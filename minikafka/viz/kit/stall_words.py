@@ -12,8 +12,8 @@ from typing import NamedTuple
 
 from minikafka.simulator.account.causes import Cause, Fact, root_of
 from minikafka.simulator.account.stall import LONG_US, Stall, cost_of
-from minikafka.viz.shared.reassignments import brokers_text
-from minikafka.viz.views.run import counted, duration, listed
+from minikafka.viz.kit.reassignments import brokers_text
+from minikafka.viz.kit.run import counted, duration, listed
 
 SERVER = re.compile(r"\b(broker|controller)-(\d+)$")
 GOALS = {

@@ -1,17 +1,17 @@
 // The state of a cluster at a given time, looked up in the columns of viz/scene/scene.py.
 
-import { transactionsAt } from "../widgets/transactions.js";
+import { transactionsAt } from "./transactions.js";
 
 export const UP = 0;
 export const DOWN = 1;
 export const PAUSED = 2;
-export const SETTLED = 0; // a replica's standing, as in viz/shared/reassignments.py
+export const SETTLED = 0; // a replica's standing, as in viz/kit/reassignments.py
 export const NEW = 1;
 export const REMOVED = 2;
 export const DROPPED = -1; // as in scene.py
 export const DELAY_FACTOR = 5; // a message counts as delayed if it takes this many times the usual latency
 const OVERDUE_US = 700_000; // a healthy quorum fetches every 500 ms
-export const QUORUM_FETCH = "Fetch in the quorum"; // as in viz/shared/trace_index.py
+export const QUORUM_FETCH = "Fetch in the quorum"; // as in viz/kit/trace_index.py
 // For each harm to a machine: its label, its verb in the present, and its verb in the past.
 export const HARMS = {
   killed: ["killed", "is killed", "was killed"],

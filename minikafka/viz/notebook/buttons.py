@@ -21,8 +21,8 @@ import traitlets
 from ipywidgets.widgets.widget import _instances as open_widgets
 
 from minikafka.simulator.listening.lock import exclusive
-from minikafka.viz.widgets import cells
-from minikafka.viz.widgets.base import Widget
+from minikafka.viz.notebook import cells
+from minikafka.viz.notebook.base import Widget
 
 type Button = tuple[str, Callable[[], object] | None]
 """A text, and what a click does. A button without an action is disabled."""

@@ -1,6 +1,6 @@
 // The alarms of alarms.py as a list. `null` means unknown.
 
-import { element, thousands } from "./drawing.js";
+import { element, thousands } from "../kit/drawing.js";
 
 export const isRaised = (name, value) =>
   name === "ActiveControllerCount" ? value !== 1 : value > 0 && !/^Isr|Lag$/.test(name);

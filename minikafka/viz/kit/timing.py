@@ -20,7 +20,7 @@ from minikafka.simulator.account.clients import short_names
 from minikafka.simulator.account.sends import Send
 from minikafka.support.escaping import escaped
 from minikafka.trace import Call
-from minikafka.viz.views.run import Missing, Run, Texts, check_choice, id_of, left_out, texts_of
+from minikafka.viz.kit.run import Missing, Run, Texts, check_choice, id_of, left_out, texts_of
 from minikafka.viz.views.view import ONLY_BUILT_IN, Part, StoryView, refuse
 from minikafka.viz.workload.measurements import Compared, measure
 from minikafka.viz.workload.trial import Trial

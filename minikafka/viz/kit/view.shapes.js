@@ -1,7 +1,7 @@
 // What the views draw with: parts of a motion, and large shapes.
 
-import { textWidth } from "../widgets/drawing.js";
-import { arrowHead, GROUNDS } from "../widgets/glyphs.js";
+import { textWidth } from "./drawing.js";
+import { arrowHead, GROUNDS } from "./glyphs.js";
 
 export const CENTRED = { text_anchor: "middle" };
 const HEAD = { size: 7.5, overlap: 6 }; // an arrow's line ends this far inside its head

@@ -14,9 +14,9 @@ from typing import Any
 
 from ipywidgets import Box, VBox
 
+from minikafka.viz.notebook import boxes
 from minikafka.viz.render.javascript import NoQuickJS
 from minikafka.viz.render.static import themed, with_line_below
-from minikafka.viz.widgets import boxes
 
 INVITATION = "Run this cell and the cells above it to play"
 LEAST_SCALE = 0.92  # the smallest letters then have 10 px

@@ -12,7 +12,7 @@ from typing import Any
 import traitlets
 from anywidget import AnyWidget
 
-from minikafka.viz.widgets.base import Widget
+from minikafka.viz.notebook.base import Widget
 
 MACHINERY = {*AnyWidget.class_traits(sync=True)}
 

@@ -34,15 +34,15 @@ from ipywidgets import HBox, VBox
 
 from minikafka.simulator.listening.lock import exclusive, exclusively
 from minikafka.support.numeric import plain_scalar, with_plain_arguments
+from minikafka.viz.notebook import boxes, cells
+from minikafka.viz.notebook.saved import INVITATION, saved_forms
 from minikafka.viz.render.javascript import module, style_sheet
-from minikafka.viz.render.linker import WIDGETS
-from minikafka.viz.widgets import boxes, cells
-from minikafka.viz.widgets.saved import INVITATION, saved_forms
+from minikafka.viz.render.linker import NOTEBOOK
 
 LookFor = tuple[str, str, str]
 """A "Look for" item: the anchor of its call-out, its first words, and the rest."""
 
-_RULES = (WIDGETS / "one_of_two.css").read_text(encoding="utf-8")
+_RULES = (NOTEBOOK / "one_of_two.css").read_text(encoding="utf-8")
 ONE_OF_TWO = "<style>" + re.sub(r"(?s)(/\*.*?\*/|\s)+", " ", _RULES) + "</style>"
 """Chooses between a live widget and its picture. Each output has a copy, without the comments."""
 

@@ -1,5 +1,6 @@
-"""What the widgets share. Each has a class, an ES module and a style sheet, and no build step.
+"""Connects a widget to a notebook, and saves its picture there. A view uses none of this itself.
 
+Each widget has a class, an ES module and a style sheet, and no build step.
 The browser gets a story once and plays it. The kernel only learns the playhead's position.
 
 A widget is closed when its cell runs again or is deleted, which frees its memory. It stays open

@@ -17,9 +17,9 @@ from minikafka.simulator.account.texts import text_of
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.garbage import without_collections
 from minikafka.trace import Event, Trace, trace_of
+from minikafka.viz.kit.colour_assignment import Colours
+from minikafka.viz.kit.shortened_timeouts import KAFKA_MS, is_shortened
 from minikafka.viz.render.shapes import number
-from minikafka.viz.shared.colour_assignment import Colours
-from minikafka.viz.shared.shortened_timeouts import KAFKA_MS, is_shortened
 
 Texts = list[str | None]  # a record's key and value, as short texts
 moment_of = attrgetter("moment")  # sorts deeds, changes and reads

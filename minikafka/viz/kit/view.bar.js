@@ -1,6 +1,6 @@
 // The play bar of a view: "replay", "back", "step", and a time slider with a mark for each caption.
 
-import { actOn, button, element, hasModifier } from "../widgets/drawing.js";
+import { actOn, button, element, hasModifier } from "./drawing.js";
 
 const NUDGE_MS = 100; // Shift and an arrow key
 const SNAP_PX = 4; // a pointer this near to a mark stops on it

@@ -14,8 +14,8 @@ from minikafka.simulator.account.kills import Kill
 from minikafka.simulator.account.stall import GROUP, Stall
 from minikafka.simulator.account.waits import Wait
 from minikafka.support.escaping import escaped
-from minikafka.viz.views.run import Run, counted, paragraph
-from minikafka.viz.views.stall_words import stall_sentences, told_of
+from minikafka.viz.kit.run import Run, counted, paragraph
+from minikafka.viz.kit.stall_words import stall_sentences, told_of
 
 MOST_WAITS = 2
 MOST_STRETCHES = 24

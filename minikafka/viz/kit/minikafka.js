@@ -1,6 +1,6 @@
 // What a user's view imports from "minikafka". "The smallest view" in LANGUAGE.md describes it.
 
-import { flat, Picture } from "../widgets/drawing.js";
+import { flat, Picture } from "./drawing.js";
 import { momentOf, paced } from "./view.director.js";
 import { moduleOf, View } from "./view.js";
 

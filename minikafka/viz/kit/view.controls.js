@@ -1,7 +1,7 @@
 // The controls of the views, besides `button`. `value()` reads a control's value from the view, and
 // `choose(value)` changes it. View calls each control's `show()` when it paints.
 
-import { button, element } from "../widgets/drawing.js";
+import { button, element } from "./drawing.js";
 
 // A slider with a few `stops`. It calls `choose` while it is dragged.
 export function slider({ stops, wordsOf, value, choose }) {

@@ -1,7 +1,7 @@
 // Rows of buttons that act at once or never. buttons.py explains the two ways of a click.
 
-import { button, element } from "./drawing.js";
-import { hasKernelEnded } from "./frame.js";
+import { button, element } from "../kit/drawing.js";
+import { hasKernelEnded } from "../kit/frame.js";
 
 const CHECK_MS = 500; // Jupyter tells a widget nothing about its kernel
 const NO_KERNEL = "The buttons need their kernel. If it has restarted, run all cells again.";

@@ -17,10 +17,10 @@ from minikafka.simulator.account import Account, account_of
 from minikafka.simulator.account.clients import is_library
 from minikafka.simulator.account.history import Log, Partition
 from minikafka.trace import Event, Trace
-from minikafka.viz.scene.log_columns import ABSENT, NEVER_ENDED, Lane, LogColumns, Moments, Steps
-from minikafka.viz.shared.labels import broker_name, span
-from minikafka.viz.shared.reassignments import NEW, REMOVED, standing_of
-from minikafka.viz.shared.trace_index import LIFE, Index
+from minikafka.viz.kit.labels import broker_name, span
+from minikafka.viz.kit.log_columns import ABSENT, NEVER_ENDED, Lane, LogColumns, Moments, Steps
+from minikafka.viz.kit.reassignments import NEW, REMOVED, standing_of
+from minikafka.viz.kit.trace_index import LIFE, Index
 from minikafka.wire.messages.fetch import FetchRequest
 from minikafka.wire.messages.produce import ProduceRequest
 

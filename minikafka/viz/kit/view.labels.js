@@ -1,6 +1,6 @@
 // Labels that give way to each other.
 
-import { textWidth } from "../widgets/drawing.js";
+import { textWidth } from "./drawing.js";
 import { clipped } from "./view.shapes.js";
 
 const LINE = 12; // labels that are this far above each other do not touch

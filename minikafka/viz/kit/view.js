@@ -7,12 +7,12 @@
 //
 // view.shapes.js and view.controls.js have the parts that the views share.
 
-import { chrome, element, enlarged, flat, patch, Picture, pointIn, sizeTo, SVG, wrapped } from "../widgets/drawing.js";
+import { chrome, element, enlarged, flat, patch, Picture, pointIn, sizeTo, SVG, wrapped } from "./drawing.js";
 import { momentOf } from "./view.director.js";
 import { Motion } from "./view.motion.js";
 import { stalledAt, StalledLine } from "./view.stalled.js";
 import { coverWhenReplaced } from "./view.replacing.js";
-import { canStartKernel, renderer } from "../widgets/frame.js";
+import { canStartKernel, renderer } from "./frame.js";
 
 const NO_KERNEL = "This is a recording. To make it live, run this cell and the cells above it.";
 

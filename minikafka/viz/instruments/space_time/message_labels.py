@@ -7,7 +7,7 @@ from typing import Any
 
 from minikafka.node import Request, Response
 from minikafka.record.batch import batches
-from minikafka.viz.shared.trace_index import FOLLOWER_FETCH, api_of
+from minikafka.viz.kit.trace_index import FOLLOWER_FETCH, api_of
 from minikafka.wire.errors import ErrorCode
 
 SETUP_APIS = frozenset(
