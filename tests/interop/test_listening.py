@@ -179,6 +179,8 @@ def test_two_copies_of_a_producer_keep_their_nodes(client: str, brokers: int) ->
         stage.start("produce", "first", timeout_ms)
         until_written("first")
         restart_all(sim, 0)
+        if client == "aiokafka":  # it tries to bootstrap only once
+            until_written("first")
         stage.start("produce", "second", timeout_ms)
         until_written("first", "second")
         restart_all(sim, 2_500)

@@ -240,7 +240,7 @@ def test_calls_and_views_are_safe_under_load():
                     own.send("orders", b"own")
                     got += consumer.poll()
                 brokers[number % 3].kill()
-                getattr(viz, view)(sim).more = True
+                getattr(viz, view)(sim).note = "changed under load"
                 brokers[number % 3].restart()
                 own.flush()
                 assert sim.records() and str(viz.picture(sim))

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 import pytest
 
 import minikafka as mk
-from minikafka.lab import count_work, feed, search, verify
+from minikafka.lab import feed, search, verify
 
 from .services import ORDERS, billing, written
 
@@ -182,17 +182,13 @@ for number in range(20):
 
 
 @pytest.mark.release
-def test_a_producer_without_flush_needs_a_count_and_the_result_says_so(tmp_path):
+def test_a_producer_without_flush_is_found(tmp_path):
     (path := tmp_path / "producer.py").write_text(NO_FLUSH)
 
-    def story(sim, counts):
+    def story(sim):
         sim.broker(log_flush_interval_messages=1)
         sim.process(mk.script(path))
         sim.run(12_000)
-        if counts:
-            count_work(sim, [b"%d" % number for number in range(20)], "orders", may_repeat=True)
 
-    found = search(story, {"counts": False}, seeds=1, workers=1)
-    assert not found and "so a missing flush is not found" in found.tried, found
-    found = search(story, {"counts": True}, seeds=20, workers=1)
-    assert found and found.harm.kind == "lost work", found
+    found = search(story, seeds=20, workers=1)
+    assert found and "Flush it before the exit" in str(found), found
