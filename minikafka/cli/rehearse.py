@@ -86,7 +86,6 @@ def _open(theatre: object) -> None:
 
     from minikafka.viz.render.page import page
 
-    theatre.more = True  # type: ignore[attr-defined]
     with NamedTemporaryFile(
         "w", encoding="utf-8", prefix="rehearsal-", suffix=".html", delete=False
     ) as file:

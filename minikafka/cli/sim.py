@@ -1,4 +1,4 @@
-"""`minikafka sim`: run a scenario, or replay a moment of a theatre run."""
+"""`minikafka sim`: run a scenario in the simulator."""
 
 from __future__ import annotations
 
@@ -18,12 +18,6 @@ from minikafka.cli.common import (
 @click.argument("scenario", required=False)
 @click.option("--list", "list_", is_flag=True, help="List the scenarios.")
 @click.option("--seed", type=int, default=7, show_default=True, help="Seed for all random choices.")
-@click.option("--at", metavar="TOKEN", help="Show this moment from a theatre run.")
-@click.option(
-    "--story",
-    metavar="MODULE:FUNCTION",
-    help="Import this story and run it for --at. Without it, a token opens only built-in stories.",
-)
 @click.option(
     "--trace", type=click.File("w", "utf-8"), help="Write all events to this file, as JSON."
 )
@@ -32,8 +26,6 @@ def sim(
     scenario: str | None,
     list_: bool,
     seed: int,
-    at: str | None,
-    story: str | None,
     trace: IO[str] | None,
     json_: bool,
 ) -> None:
@@ -43,13 +35,6 @@ def sim(
     """
     from minikafka.lab.experiments import scenarios
 
-    if at is not None:
-        if json_:
-            raise click.UsageError("--at prints a diagram; for JSON, use --trace FILE")
-        show_moment(at, trace, story)
-        return
-    if story is not None:
-        raise click.UsageError("--story needs --at TOKEN")
     if list_:
         for name in scenarios.SCENARIOS:
             about = scenarios.describe(name)
@@ -74,22 +59,3 @@ def sim(
         json.dumps(row) if json_ else in_words(row),
         err=trace is not None and trace.name == "<stdout>",
     )
-
-
-def show_moment(token: str, trace: IO[str] | None, story: str | None = None) -> None:
-    """Replay a theatre run up to the moment that a token encodes, and print the cluster state."""
-    from minikafka.simulator.simulator import Deadlock
-    from minikafka.viz import picture
-    from minikafka.viz.replay import Take, replay
-    from minikafka.viz.token_imports import load
-
-    try:
-        sides, trusted = Take.parse(token).sides, load(story) if story else None
-        worlds = [(side.story, replay(str(side), trusted)) for side in sides]
-    except (ValueError, Deadlock) as error:
-        raise click.BadParameter(str(error), param_hint="--at") from None
-    for name, world in worlds:
-        if trace is not None and world.trace is not None:
-            trace.writelines(f"{line}\n" for line in world.trace.lines())
-        click.echo(f"{world.now / 1000:g} ms" + (f", {name}" if len(worlds) > 1 else ""))
-        click.echo(picture(world))

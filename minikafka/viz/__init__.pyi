@@ -8,8 +8,8 @@ from .instruments.cluster_watch.widget import ClusterWatch as ClusterWatch
 from .instruments.compaction.widget import Compaction as Compaction
 from .instruments.event_time.widget import EventTime as EventTime
 from .instruments.space_time.widget import SpaceTime as SpaceTime
-from .instruments.theatre.widget import Theatre as Theatre
-from .instruments.two_theatres.widget import TwoTheatres as TwoTheatres
+from .theatre.widget import Theatre as Theatre
+from .theatre.two_theatres import TwoTheatres as TwoTheatres
 from .instruments.wire_explorer.widget import WireExplorer as WireExplorer
 from .picture import picture as picture
 from .render.plots import Chart as Chart

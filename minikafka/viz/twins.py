@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from minikafka.ruleset import Rules, RuleSet
 from minikafka.simulator.account import account_of
 from minikafka.simulator.account.outages import Outages
-from minikafka.simulator.account.totals import ACKS_0_NOTE
+from minikafka.simulator.account.totals import ACKS_0_NOTE, Tally
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.replay.failover import open_failovers
 from minikafka.simulator.replay.fault_phrases import Act, parse_acts
@@ -31,8 +31,7 @@ from minikafka.simulator.simulator import Simulator
 from minikafka.support.extras import needs
 from minikafka.support.numeric import plain_argument
 from minikafka.trace import trace_of
-from minikafka.viz.replay import scene_of
-from minikafka.viz.scene.scene import Price, Scene
+from minikafka.viz.kit.price import Price, price_of
 
 if TYPE_CHECKING:
     from plotly.graph_objects import Figure
@@ -135,17 +134,17 @@ def twins(
         for sim in sims:
             check_acts(faults, sim)
             _check_end(sim)
-        scenes = [scene_of(sim) for sim in sims]
-        prices.append([*map(_final_price, sims, scenes, strict=True)])
-        notes.update(ACKS_0_NOTE for scene in scenes if scene.counted == "sent")
+        prices.append([*map(_final_price, sims)])
+        notes.update(ACKS_0_NOTE for sim in sims if Tally(trace_of(sim)).has_acks_0)
     of_a, of_b = zip(*prices, strict=True)
     return Twins(Twin(sides[0].name, of_a), Twin(sides[1].name, of_b), chosen, tuple(sorted(notes)))
 
 
-def _final_price(sim: Simulator, scene: Scene) -> Price:
+def _final_price(sim: Simulator) -> Price:
     """The length of an outage that is not over is unknown."""
     is_open = Outages(account_of(trace_of(sim)).history).is_open
-    return scene.price._replace(leaderless_s=inf) if is_open else scene.price
+    price = price_of(trace_of(sim))
+    return price._replace(leaderless_s=inf) if is_open else price
 
 
 def _check_end(sim: Simulator) -> None:

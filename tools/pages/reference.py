@@ -33,7 +33,6 @@ from minikafka.simulator.programs.process import Process
 from minikafka.streams.dsl import GroupedStream, GroupedTable
 from minikafka.streams.processor import KeyValueStore, ReadOnlyStore
 from minikafka.support.loggers import EVENTS
-from minikafka.viz.replay import replay
 
 PACKAGE = Path(minikafka.__file__).parent
 MODULES = [

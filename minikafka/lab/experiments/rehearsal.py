@@ -97,8 +97,11 @@ class Case:
             lines.append(f"  ✓ {which}: {_worst(paused.values())}")
         return "\n".join(lines if len(lines) > 1 else [*lines, "  ✓ no topic is affected"])
 
-    def theatre(self) -> Theatre:
-        """Open this failure in the `Theatre` widget, showing the worst-affected partition."""
+    def theatre(self, **options: Any) -> Theatre:
+        """Open this failure in the `Theatre` widget, showing the worst-affected partition.
+
+        `options` are passed to `Theatre`.
+        """
         from minikafka.viz import Theatre
 
         if self.shown is None:
@@ -110,7 +113,10 @@ class Case:
         story = partial(
             _drill, replace(self.snapshot, topics={name: layout}), self.nodes, first=number
         )
-        return Theatre(story, partitions=[f"{name}-{number}"], title=f"{self.name} loses power")
+        options.setdefault("title", f"{self.name} loses power")
+        theatre = Theatre(story, partitions=[f"{name}-{number}"], **options)
+        theatre.call = f"rehearse(snapshot)[{self.name!r}].theatre(seed={theatre.sim.seed}"
+        return theatre
 
 
 @dataclass(frozen=True)

@@ -58,6 +58,7 @@ export class Picture {
     this.height = 0;
     this.shapes = [];
     this.anchors = {};
+    this.targets = [];
   }
   rect(x, y, w, h, more) {
     this.add("rect", { x, y, width: Math.max(0, w), height: h, ...more });
@@ -100,9 +101,14 @@ export class Picture {
     around.push({ tag: "g", attributes: {}, text: "", shapes });
   }
   // Add another picture below this one.
-  append({ shapes, height }) {
+  append({ shapes, height, targets }) {
+    this.targets.push(...targets.map(target => ({ ...target, y: target.y + this.height })));
     this.shapes.push({ tag: "g", attributes: { transform: `translate(0 ${rounded(this.height)})` }, text: "", shapes });
     this.height += height;
+  }
+  // A box that a theatre's reader can click. It has the name of a node or a client, or the two names of a link.
+  target(names, x, y, w, h) {
+    this.targets.push({ names, x, y, w, h });
   }
   anchor(name, x, y) {
     this.anchors[name] ??= [x, y];

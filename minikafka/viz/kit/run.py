@@ -44,6 +44,8 @@ class Run:
         partition: int | None = None,
         since_ms: float | None = None,
         until_ms: float | None = None,
+        *,
+        is_whole: bool = False,
     ) -> None:
         if not isinstance(sim, Simulator):
             raise TypeError(f"a view draws a Simulator, but got an object of {type(sim)}")
@@ -57,6 +59,8 @@ class Run:
         self.partitions = self._choose(topic, partition)
         """The partitions that the view may draw, sorted. Internal topics need `topic=`."""
 
+        self.is_whole = is_whole
+        """Whether the replay must reach each moment, as in a theatre."""
         self.has_span = since_ms is not None or until_ms is not None
         self.is_part = self.has_span or topic is not None or partition is not None
         self.since = 0 if since_ms is None else _time("since_ms", since_ms, sim.now + 1)

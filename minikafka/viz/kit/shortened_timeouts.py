@@ -44,13 +44,8 @@ def shortens[T](configs: Mapping[str, Any]) -> Callable[[T], T]:
 
 
 def timeouts_of(story: object) -> Mapping[str, Any]:
-    return getattr(story, "shortened_timeouts", {})
+    return getattr(getattr(story, "func", story), "shortened_timeouts", {})
 
 
 def is_shortened(name: str, value: Any) -> bool:
     return name in KAFKA_MS and value is not None and value < KAFKA_MS[name]
-
-
-def shortened_in(settings: str) -> str:
-    """The words of `shortened` at the end of a widget's settings, or ""."""
-    return "".join(settings.partition(SHORTENED)[1:])

@@ -38,6 +38,7 @@ const MS = {
 };
 const CLICK_MS = { rest: 250, most: 7000, least: 4000 }; // the outcome of a click is due within 8 s
 const PACES = [1, 0.9, 0.8, 0.7, 0.6, 0.5]; // the share of their usual time that movements get
+const RANK_OF_PAST = 100;
 export const BEGUN = 1e-6; // the part of a movement at its first frame
 
 const readingMs = sentence => sentence.split(/ +/).length * MS.word;
@@ -119,6 +120,9 @@ export function fittingSteps(things, stepsOf) {
   return stepsOf(told);
 }
 
+// In a theatre, what follows the reader's last act at `focusUs` matters more than all that has happened before it.
+export const focusedRank = ({ rank = 0, time }, focusUs) => (time < focusUs ? rank + RANK_OF_PAST : rank);
+
 // The steps without the sentences of the `dropped` captions.
 function without(steps, dropped) {
   const untold = new Set(dropped.flatMap(({ step, told }) => [step, ...told]));
@@ -127,7 +131,7 @@ function without(steps, dropped) {
 
 // The captions that do not fit. A trial reads only the few that are kept, however long the film is: the ways of those
 // between two of them pass after the first, like one step with all their moves.
-function droppedOf(captions) {
+function droppedOf(captions, focusUs) {
   const movesBefore = [0];
   for (const { told, after } of captions) movesBefore.push(movesBefore.at(-1) + sum([...told, ...after].map(movesOf)));
   function followedBy(at, next = at + 1) {
@@ -135,7 +139,7 @@ function droppedOf(captions) {
     const passed = { moves: movesBefore[next] - movesBefore[at + 1] };
     return { ...captions[at], after: [...after, passed], isOpening: isOpening && next === 1 };
   }
-  const rankAt = at => captions[at].step.rank ?? 0;
+  const rankAt = at => focusedRank(captions[at].step, focusUs);
   const optional = [...captions.keys()].slice(1, -1).sort((a, b) => rankAt(a) - rankAt(b));
   const dropped = [];
   let kept = [0, captions.length - 1];
@@ -148,9 +152,9 @@ function droppedOf(captions) {
 }
 
 // A film's `steps`. The first and the last sentence always stay.
-export function direct(steps) {
+export function direct(steps, focusUs) {
   const captions = captionsOf(steps);
-  return paced(fits(captions) ? steps : without(steps, droppedOf(captions)));
+  return paced(fits(captions) ? steps : without(steps, droppedOf(captions, focusUs)));
 }
 
 // ---- schedules: the movements and the rests of a film, as [from, to, ms] -------------------------

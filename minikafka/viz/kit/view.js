@@ -77,7 +77,7 @@ export class View {
     this.stalled = new StalledLine();
     this.now = element("p", { class: "mk-now", "aria-live": "polite" });
     this.note = element("p", { class: "mk-small" });
-    this.controls = this.isBuiltIn ? this.buildControls() : [];
+    this.controls = this.hasControls ? this.buildControls() : [];
     this.root = chrome(
       this.model,
       "mk-first",
@@ -111,6 +111,10 @@ export class View {
     this.motion.pause();
     this.watch.disconnect();
     for (const name in this.listeners) this.model.off(`change:${name}`, this.listeners[name]);
+  }
+
+  get hasControls() {
+    return this.isBuiltIn;
   }
 
   get state() {
@@ -182,17 +186,21 @@ export class View {
     return drawingOf(this.view, state).pictureOf(state, width, moment, this.motion.film);
   }
 
-  // Draw one frame.
-  draw(moment) {
+  patchPicture(picture) {
     const { state, scale } = this.painted;
-    const { position, end } = this.motion;
-    const picture = this.pictureOf(moment);
     if (!state.missing) this.height = picture.height;
     picture.height = this.height ?? 0; // under a slider, a run with nothing to draw leaves the room free
     const size = `${picture.width} ${picture.height} ${scale}`;
     if (size !== this.size) sizeTo(this.svg, picture.width, picture.height, scale); // this makes the page lay out again
     this.size = size;
     patch(this.svg, picture.shapes);
+  }
+
+  // Draw one frame.
+  draw(moment) {
+    const { state } = this.painted;
+    const { position, end } = this.motion;
+    this.patchPicture(this.pictureOf(moment));
     this.svg.setAttribute("aria-label", moment.sentence);
     this.say(moment.sentence);
     this.stalled.show(stalledAt(state.stalled, moment));

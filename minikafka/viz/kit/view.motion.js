@@ -48,6 +48,12 @@ export class Motion {
     else if (this.end) this.play(this.schedule, this.position < this.end ? this.passedMs : 0);
   }
 
+  // Play on from here after a click.
+  resume() {
+    if (this.reducedMotion.matches) this.stopAt(this.end);
+    else this.play(this.schedule, this.passedMs);
+  }
+
   // Go to the next sentence. After the still picture, that is the first one again.
   step() {
     this.stopAt(this.captions.find(position => position > this.position) ?? this.captions[0]);

@@ -179,6 +179,15 @@ class StoryView(View):
             refuse(ONLY_BUILT_IN, **options)
             self._draw_part(sim)
 
+    @classmethod
+    def _state_of(cls, run: Run) -> dict[str, Any]:
+        """What the JavaScript needs to draw a run, for a widget that is made of views."""
+        view = cls.__new__(cls)
+        View.__init__(view)
+        view._part = Part(None, None, None, None)
+        view._draw(run)
+        return view._shown
+
     def _draw_part(self, sim: Simulator) -> None:
         part = self._part
         self._draw(Run(sim, part.topic, part.partition, part.since_ms, part.until_ms))

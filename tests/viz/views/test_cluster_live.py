@@ -188,7 +188,7 @@ def test_a_busy_topic_and_its_groups_are_not_crowded_out_and_a_killed_producer_g
     sim.run(10_000)
     producer.send("shipments", b"box").result()
     selection = Selection(live.snapshot())
-    assert "shipments-0" in selection.rows and "also read by" in selection.note
+    assert "shipments-0" in selection.rows and "also read by" in selection.note()
     producer.host.kill()
     sim.run(10_000)
     assert not any(row.producers for row in live.snapshot().rows)

@@ -18,6 +18,7 @@ from bisect import bisect_left
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial, wraps
+from inspect import signature
 from typing import Any
 
 from minikafka import viz
@@ -29,7 +30,6 @@ from minikafka.ruleset import RuleError, RuleSet
 from minikafka.simulator.event_limit import OverBudget, budget, counted
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.instruments.theatre.decisions import parameters_of
 from minikafka.wire.errors import KafkaError
 
 Replaced = dict[str, Callable[..., Any]]
@@ -55,7 +55,10 @@ class Calls:
 
         @wraps(rule)
         def recorded(*values: Any, **named: Any) -> Any:
-            given = dict(zip(parameters_of(name), values, strict=False)) | named
+            given = (
+                dict(zip(signature(getattr(RuleSet, name)).parameters, values, strict=False))
+                | named
+            )
             usual = self.usual(**given)
             call = f"{name}({', '.join(f'{each}={value!r}' for each, value in given.items())})"
             try:

@@ -153,7 +153,7 @@ class Trial:
     ) -> Trial:
         """Check a reader's arguments. Raises TypeError, ValueError or RuleError."""
         if isinstance(story, str):
-            from minikafka.viz.replay import find  # only a name needs the theatre's stories
+            from minikafka.viz.theatre.stories import find  # only a name needs the pictures
 
             story = find(story)
         if not callable(story) or iscoroutinefunction(story):
@@ -330,17 +330,11 @@ class Finding:
         `options` are passed to `Theatre`.
         """
         from minikafka.viz import Theatre
-        from minikafka.viz.kit.shortened_timeouts import shortens, timeouts_of
-        from minikafka.viz.replay import name_of, settings_text
+        from minikafka.viz.theatre.performance import Concluded
 
         trial = self.trial
-
-        @shortens(timeouts_of(trial.story))
-        def story(sim: Simulator) -> None:
-            trial.perform(sim)
-
-        name = name_of(trial.story) + (settings_text(trial.settings) if trial.settings else "")
-        story.__module__, story.__qualname__ = "__main__", name  # for the token
+        story = Concluded(trial.story, **trial.settings)
+        story.acts = trial.acts
         if self.harm is not None:
             is_late = self.harm.kind in WORK and trial.acts  # work is counted long after its harm
             at_ms = trial.acts[0].at_ms if is_late else self.harm.at_ms

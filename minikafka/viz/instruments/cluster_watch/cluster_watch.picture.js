@@ -9,8 +9,8 @@
 
 import { fitting, Picture, plural, shortened, textWidth, thousands } from "../../kit/drawing.js";
 import { batchBox, bracket, cross, crown, notched, ribbon } from "../../kit/glyphs.js";
-import { BAND_TALL, CELL, GAP, gridOf, RING } from "../theatre/theatre.layout.js";
-import { drawBroker, drawIsr, drawQuorum } from "../theatre/theatre.picture.js";
+import { BAND_TALL, CELL, GAP, gridOf, RING } from "./theatre.layout.js";
+import { drawBroker, drawIsr, drawQuorum } from "./theatre.picture.js";
 import { DOWN, PAUSED, UP } from "../../kit/scene.state.js";
 
 const ROW_TALL = 27;

@@ -7,16 +7,7 @@
 // A piece is selected by its path from the root. `still` draws the static picture. bytes.js shows the bytes
 // and the tree.
 
-import {
-  byteAt,
-  BytesAndFields,
-  hexPlace,
-  letter,
-  pieceSentence,
-  scrollInto,
-  treeRows,
-  valueOf,
-} from "../bytes.js";
+import { byteAt, BytesAndFields, hexPlace, letter, pieceSentence, scrollInto, treeRows, valueOf } from "../bytes.js";
 import {
   actOn,
   button,

@@ -4,8 +4,25 @@ import { actOn, element, hasModifier, Picture, textWidth, thousands, whole } fro
 import { cross, DEAD, tick, timerRing, whoLook } from "../../kit/glyphs.js";
 import { moduleOf } from "../../kit/view.js";
 import { labelsOn } from "../../kit/view.labels.js";
-import { between, duration, partOf, recordText, shortNames, straightArrow, sum, valueOf } from "../../kit/view.shapes.js";
-import { bytesText, CAPTION_ROWS, counted, drawAxis, drawCaptions, drawOutages, drawStrip } from "../../kit/view.timing.js";
+import {
+  between,
+  duration,
+  partOf,
+  recordText,
+  shortNames,
+  straightArrow,
+  sum,
+  valueOf,
+} from "../../kit/view.shapes.js";
+import {
+  bytesText,
+  CAPTION_ROWS,
+  counted,
+  drawAxis,
+  drawCaptions,
+  drawOutages,
+  drawStrip,
+} from "../../kit/view.timing.js";
 import { isWorkload, joined, STRIP_TALL, TimedView, waitText } from "../../kit/view.timing.js";
 import { filmOfScene } from "./batching.film.js";
 import { timerAt } from "./batching.timer.js";

@@ -9,6 +9,7 @@ const LEAST_CELLS = 5; // a short log does not fill its box
 const LEAST_BAR = 20; // a narrower box has no room for its end offset
 const TAIL = 0.4; // the least share of a bar for the part in which two logs differ
 const PAD = 6;
+const LINK = 23; // the box around an arrow's head, in which a click means its link
 const ROOMY = 85; // the least width of a column with room for symbols beside its name
 const LOST = { fill: "lost-soft", stroke: "lost", stroke_width: 1.2 };
 const FAULT_WORDS = { crashed: ["power failed", "crashed"], "partly cut off": ["partly cut off", "a cut link", "cut"] };
@@ -46,6 +47,7 @@ function drawColumn(p, layout, { x, wide }, broker, was) {
 export function drawBroker(p, layout, name, { broker, was, waited }) {
   const { x, wide } = layout.columns[name];
   drawColumn(p, layout, { x, wide }, broker, was);
+  p.target([name], x, layout.top + 1, wide, layout.bottom - layout.top);
   const id = name.split("-").at(-1);
   const pad = Math.min(10, wide / 16);
   const room = wide - 2 * pad;
@@ -180,6 +182,7 @@ export function drawCopying(p, layout, row, snapshot) {
     if (!way || [broker, row.leader].some(name => isAway(snapshot.brokers[name]))) continue;
     const hasCut = isCut(snapshot, broker, row.leader);
     const [[x0], [x1, y]] = way.slice(-2);
+    p.target([row.leader, broker], x1 - (x1 > x0 ? LINK : 0), y - LINK / 2, LINK, LINK);
     drawArrow(p, way, "ink-2", hasCut, 1.1);
     if (hasCut) cut(p, x1 - 12 * Math.sign(x1 - x0), y);
   }

@@ -41,12 +41,13 @@ function glidingX(frame, row, brokerOf, offset) {
 }
 
 // In a narrow picture, a client's name stands on its colour, beside its arrow. A negative x is that of its right edge.
-function drawName(p, x, y, wordings, fill) {
+function drawName(p, x, y, wordings, fill, client) {
   const words = fitting(wordings, p.width - 10, 11) || clipped(wordings.at(-1), p.width - 10, 11);
   const wide = textWidth(words, 11) + 8;
   const left = x < 0 ? p.width - wide : x;
   p.rect(left, y - 11, wide, 14, { rx: 4, fill });
   p.text(left + 4, y, words, "ink", 11);
+  p.target([client], left, y - 15, wide, 22);
 }
 
 // ---- producers ---------------------------------------------------------------------------------
@@ -99,14 +100,16 @@ export function drawProducers(p, frame) {
       row.producerY = y;
       drawWriting(p, frame, row, y);
     }
-    if (!layout.isNarrow) drawProducer(p, layout, y, nameOf(span.row), moreOf(span.row));
+    if (layout.isNarrow) continue;
+    drawProducer(p, layout, y, nameOf(span.row), moreOf(span.row));
+    p.target(span.row.producers.slice(0, 1), 0, y - PRODUCER.tall / 2, layout.left - PRODUCER.gap, PRODUCER.tall);
   }
   for (const row of layout.isNarrow ? rows : []) {
     const words = `${nameOf(row)} ${moreOf(row)}`.trim() + ` → ${row.label(p.width / 2)}`;
     const [wordings, fill] = row.producerY
       ? [[words.replace(/^(?!producer)/, "producer "), words], "write-soft"]
       : [[row.name], "cell"];
-    drawName(p, 0, layout.topOf(row.index) - 12, wordings, fill);
+    drawName(p, 0, layout.topOf(row.index) - 12, wordings, fill, row.producers[0]);
   }
 }
 
@@ -162,7 +165,7 @@ function drawLag(p, frame, row) {
   const left = readersLeft(layout) + READER.pad;
   if (layout.isNarrow) {
     const words = [labelOf(name || "no reader", p.width / 2, 11), lagWords(row)[0]].filter(Boolean).join(", ");
-    drawName(p, -1, bottom + LANE.below + 14, [words], whoLook(colour).fill);
+    drawName(p, -1, bottom + LANE.below + 14, [words], whoLook(colour).fill, name);
     return;
   }
   const hasOtherGroups = frame.rows.some(({ reader }) => reader && reader.group !== row.reader.group);
@@ -187,6 +190,7 @@ function drawMember(p, layout, from, to, label) {
     ...whoLook(reader.colour),
     ...(!reader.is_active && (reader.is_closed ? GROUNDS.gone : DEAD)),
   });
+  p.target([reader.name], left, first - 2, p.width - left - 5, tall);
   if (tall > layout.tall) p.text(left + READER.pad, first + 15, label, "ink", 12, { bold: 1 });
 }
 

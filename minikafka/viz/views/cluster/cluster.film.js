@@ -24,8 +24,8 @@ function stepsOf({ opening, scenes, summary, is_live }) {
   return steps.map(step => ({ ...step, time: step.snapshot.time }));
 }
 
-export function filmOfScenes(film) {
-  const steps = direct(stepsOf(film));
+export function filmOfScenes(film, focusUs) {
+  const steps = direct(stepsOf(film), focusUs);
   const rows = steps.flatMap(step => step.snapshot.rows);
   return {
     steps,

@@ -12,7 +12,7 @@ import { labelsOf } from "./cluster.names.js";
 
 const FOOT = 24; // the room for the members without a partition
 
-export const filmOf = ({ film }) => filmOfScenes(film);
+export const filmOf = ({ film, focus_us }) => filmOfScenes(film, focus_us);
 
 // The rows of a frame, each with its `index` in the picture. One that is created or deleted has no replicas meanwhile.
 function rowsAt({ step, next, part }, { names }) {

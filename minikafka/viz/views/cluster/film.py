@@ -94,14 +94,14 @@ class Replay:
         created = [it.assigned.moments(0, run.last)[0] for it in self._partitions]
         topic_time = run.history.time_of(min(created, default=run.last))
         together = [it for it in created if run.history.time_of(it) == topic_time]
-        self._begin = max(run.before, max(together, default=run.last))
+        self._begin = max(run.before, max(together, default=self._start_of_cluster()))
 
         changes = self._changes()
         self._skipped = [it for it in changes if not RANKS[it.kind]][:-MOST_FAULTS]
         skipped_until = max((it.last for it in self._skipped), default=0)
         later = [it for it in changes if it.last > skipped_until or it.kind == "truncation"]
         told = sorted(later, key=lambda it: (RANKS[it.kind], -it.last))[:MOST_CHANGES]
-        self.note = paragraph(self._selection.note, *past.notes())
+        self.note = paragraph(self._selection.note(can_choose=not run.is_whole), *past.notes())
         if any(row.reader and row.reader.is_committed for row in self._at(run.last).rows):
             self.note = paragraph(
                 self.note, "A commit lag counts from the group’s committed offset."
@@ -113,6 +113,12 @@ class Replay:
             scenes=[*self._scenes(sorted(told, key=lambda it: it.first))],
             summary=self._summary(),
         )
+
+    def _start_of_cluster(self) -> int:
+        """The moment at which all the first nodes have started."""
+        time_of, last = self._run.history.time_of, self._run.last
+        starts = sorted(at for it in self._past.faults.values() for at in it.moments(0, last)[:1])
+        return max(at for at in starts if time_of(at) == time_of(starts[0]))
 
     def _with_deleted_rows(self, snapshot: Snapshot) -> Snapshot:
         """The last snapshot, with the last state of each partition that was deleted in the span."""
@@ -219,7 +225,9 @@ class Replay:
             yield scene("flow", sentence, *map(self._at, part))
             first = end
         since = self._at(first).time  # the line about a stall needs its time to pass
-        if first < last and any(it.since < after.time and since < it.until for it in self._stalls):
+        is_stalled = any(it.since < after.time and since < it.until for it in self._stalls)
+        is_long = self._run.is_whole and after.time - since >= LONG_US
+        if first < last and (is_stalled or is_long):
             yield scene("flow", "", after)
 
     def _wait(self, first: int, stops: list[int], silent: list[str], coming: Snapshot) -> Scene:

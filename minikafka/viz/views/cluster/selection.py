@@ -45,14 +45,18 @@ class Selection:
         rows = [row for row in ranked if row.leader in drawn or row.leader not in brokers]
         rows = rows[:MOST_ROWS]
         self.rows = {row.name for row in rows}
-        omitted = len(snapshot.rows) - len(rows)
-        topics = {row.topic for row in snapshot.rows}
-        groups = [
+        self._omitted = len(snapshot.rows) - len(rows), len(brokers) - len(self.brokers)
+        self._has_topics = len({row.topic for row in snapshot.rows}) > 1
+        self._other_groups = [
             it for row in rows for it in row.groups if not row.reader or it != row.reader.group
         ]
-        self.note = paragraph(
-            left_out(partition=omitted, broker=len(brokers) - len(self.brokers)),
-            "Choose a topic with topic=." if omitted and len(topics) > 1 else "",
+
+    def note(self, *, can_choose: bool = True) -> str:
+        """What is left out, and how a reader who `can_choose` gets to see it."""
+        (partitions, brokers), groups = self._omitted, self._other_groups
+        return paragraph(
+            left_out(partition=partitions, broker=brokers),
+            "Choose a topic with topic=." if can_choose and partitions and self._has_topics else "",
             f"Some partitions are also read by {listed(groups, 'other groups')}." if groups else "",
         )
 

@@ -143,7 +143,7 @@ class Cluster(ClickedView, files="cluster"):
         before, self._shown_last = self._shown_last or present, present
         sentence = words.present(whole, stalls)
         is_same = replace(before, time=present.time) == present
-        if is_same and (sentence, selection.note) == (self.film.get("summary"), self.note):
+        if is_same and (sentence, selection.note()) == (self.film.get("summary"), self.note):
             return True
         film = Film(
             opening=scene("flow", sentence, before),
@@ -154,7 +154,7 @@ class Cluster(ClickedView, files="cluster"):
         )
         with self.hold_sync():
             self.film = dict(film)
-            self.note = selection.note
+            self.note = selection.note()
         return True
 
     def open(self) -> None:

@@ -4,8 +4,9 @@ import { direct, fittingSteps } from "../../kit/view.director.js";
 import { LONG_US, partsOf } from "./election.parts.js";
 import { progressOf, TRIP_US } from "./election.steps.js";
 
-// How much each thing moves, in trips of a message. `pause` is a long one within a part.
-const MOVES = { trip: 1, pause: 0.7, secondOfWait: 2.5, announcement: 1.5, fetch: 0.35 };
+// How much each thing moves, in trips of a message. `pause` is a long one within a part, and `rest` is the quiet
+// end of a theatre's run, in which the reader needs room to choose a moment.
+const MOVES = { trip: 1, pause: 0.7, secondOfWait: 2.5, announcement: 1.5, fetch: 0.35, rest: 4 };
 const AFTERMATH = { mostUs: 1_500_000, shareOfWait: 0.25 };
 // What a film shows if it has the time, from the most important on.
 const DETAILS = [
@@ -27,7 +28,8 @@ function timesOf({ steps, arrows }) {
 }
 
 // How much moves between two times of a part. Each arrow grows at the same speed, however long its message takes.
-function movesOf({ arrows, isWait, isQuiet, summaries }, from, to) {
+function movesOf({ arrows, isWait, isQuiet, summaries, steps }, from, to) {
+  if (steps.at(-1)?.isRest) return Math.min(MOVES.rest, (to - from) / 1e6);
   if (isWait) return (MOVES.secondOfWait * (to - from)) / 1e6;
   const grown = arrows.map(arrow => progressOf(arrow, to) - progressOf(arrow, from));
   const kind = (summaries && "announcement") || (isQuiet && "fetch") || "trip";
@@ -68,7 +70,7 @@ function pointsFor(parts) {
 }
 
 // The film's steps for those of an election, as detailed as the time allows. Each has its part as its `goal`.
-export function filmStepsOf(scene, steps) {
+export function filmStepsOf(scene, steps, focusUs) {
   const pointsWith = details => pointsFor(partsOf(scene, steps, Object.fromEntries(details.map(it => [it, true]))));
-  return direct(fittingSteps(DETAILS, pointsWith));
+  return direct(fittingSteps(DETAILS, pointsWith), focusUs);
 }

@@ -33,6 +33,7 @@ const ARROW = {
   mostLabelled: 8,
 };
 const LABEL_PARTS = [0.5, 0.6, 0.4, 0.7, 0.3]; // of an arrow, in the order of preference
+const LINK = 48; // the least size of the box in the middle of a link, in which a click means that link
 const CLOCK_Y = 14;
 const LIST = { top: 38, line: 17, indent: 15, mostLines: 9, hintLine: 18 };
 const SHORTAGE = { top: 24, gap: 6, wide: { box: 40, size: 16 }, narrow: { box: 22, size: 12 } };
@@ -273,18 +274,39 @@ function drawRing(p, look, goal, flights, centreOf) {
   if (isWon && votes >= majority) drawSummaries(p, goal.summaries);
 }
 
-export function pictureOf({ quorum, is_built_in }, width, { time, part, step, next }, { steps, flights, logSpan }) {
+const clockOf = time => `time: ${time < 120e6 ? `${(time / 1e6).toFixed(2)} s` : duration(time)}`;
+
+// The boxes that a theatre's reader can click. Each link has a faint line, because it would otherwise be invisible.
+function drawTargets(p, names, centres) {
+  const isApart = names.length <= 3; // otherwise the links cross
+  centres.forEach(([x, y], i) => {
+    p.target([names[i]], x - RADIUS, y - RADIUS, 2 * RADIUS, 2 * RADIUS);
+    centres.slice(0, i).forEach(([x0, y0], j) => {
+      p.line(x0, y0, x, y, { stroke: "line", stroke_width: 2 });
+      const [wide, tall] = [x - x0, y - y0].map(way => Math.max(LINK, isApart ? Math.abs(way) - 2 * RADIUS : 0));
+      p.target([names[j], names[i]], (x0 + x - wide) / 2, (y0 + y - tall) / 2, wide, tall);
+    });
+  });
+}
+
+export function pictureOf(
+  { quorum, is_built_in, focus_us },
+  width,
+  { time, part, step, next },
+  { steps, flights, logSpan },
+) {
   const p = new Ring(width);
   const { goal } = part ? next : step;
   const hasList = !is_built_in && steps.some(each => each.goal.summaries?.length);
   const centres = centresOf(quorum.controllers.length, width, !hasList);
   const corner = logSpan && cornerOf(width, centres, is_built_in);
   p.height = Math.max(...centres.map(([, y]) => y)) + RADIUS + RING.bottomMargin;
-  p.label([`time: ${time < 120e6 ? `${(time / 1e6).toFixed(2)} s` : duration(time)}`], [[0, CLOCK_Y, 1]], "ink-2");
+  p.label([clockOf(time)], [[0, CLOCK_Y, 1]], "ink-2");
   if (corner) {
     drawLogs(p, quorum, time, logSpan, corner.place, corner.room);
     p.taken.push([...corner.place, width, corner.place[1] + logsTall(quorum)]);
   }
+  if (focus_us !== undefined) drawTargets(p, quorum.controllers, centres);
   drawRing(p, lookAt(quorum, time), goal, flights, name => centres[quorum.controllers.indexOf(name)]);
   if (goal.isQuiet && is_built_in)
     HINTS.forEach((hint, i) => p.label([hint], [[0, LIST.top + LIST.hintLine * i, 1]], "ink-2"));

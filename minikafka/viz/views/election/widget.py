@@ -122,7 +122,9 @@ class Election(ClickedView, files="election"):
         act is invalid, or if the view shows your own run.
         """
         if not self.is_built_in:
-            raise ValueError("a view never changes your run; use Theatre(sim) to break it")
+            raise ValueError(
+                "a view never changes your run; to break it, pass its story to Theatre"
+            )
         if act == START_AGAIN:
             self._play(self._first_acts)
             return
@@ -146,9 +148,11 @@ class Election(ClickedView, files="election"):
 
     def _read(self, run: Run) -> dict[str, Any]:
         quorum = Quorum(run)
-        span = Span(0, run.until) if self.is_built_in else quorum.last_election()
+        span = Span(0, run.until) if self.is_built_in or run.is_whole else quorum.last_election()
         scene, details = quorum.draw(span)
         traits: dict[str, Any] = {"quorum": scene.to_json() | details}
+        if run.is_whole:
+            traits["quorum"]["last_since"] = quorum.last_election().since
         if not self.is_built_in:
             timeout = duration(quorum.timeout_us)
             traits["settings"] = f"controller.quorum.fetch.timeout.ms = {timeout}"

@@ -23,14 +23,17 @@ import { drawParting, firstPartingOf, RIBBON } from "./failover.parting.js";
 import { failuresOf, isAlone, riskOf, summaryOf } from "./failover.words.js";
 
 const ABOVE = { controller: 52, nothing: 8, rack: 16, epoch: 10 }; // the room above the first row
+const LINK_WIDE = 30; // of the box around an arrow, in which a click means its link
 const RACK = { head: 24, padding: 5, nameInset: 28, nameDrop: 16 };
 
 const runOf = ({ runs, acks, fault }) => runs[""] ?? runs[`${acks}:${fault}`];
 
-// The built-in story opens at its fault, and any other run before its first fault or the chosen write.
+// The built-in story opens at its fault, a theatre at the first leader, and any other run before its first fault or the
+// chosen write.
 function openingOf(state, run, events) {
   const faultUs = state.fault_ms * 1000;
   if (state.is_built_in) return { moment: momentBefore(run, faultUs), time: faultUs };
+  if (state.focus_us !== undefined) return openingBefore(run, run.leaders[0][0]);
   return openingBefore(run, Math.min(run.writes[run.focus].opened, ...events.map(each => each.moment)));
 }
 
@@ -52,7 +55,7 @@ export function filmOf(state) {
   for (const number of listedWrites(run)) events.push(...writeSteps(run, motions.messages, number));
   const failures = failuresOf(run);
   const opening = { moment, time, sentence: sentences(leaderWords(run, moment), riskOf(run, moment)) };
-  const steps = filmSteps(run, motions, opening, events, summaryOf(run, failures));
+  const steps = filmSteps(run, motions, opening, events, summaryOf(run, failures), state.focus_us);
   return { key, motions, failures, steps, from: firstEventOf(steps) };
 }
 
@@ -90,7 +93,19 @@ export function pictureOf(state, width, frame, { failures, motions }) {
   drawTimers(p, timed);
   drawChange(p);
   drawTrips(p, motions.messages);
+  addTargets(p);
   return p;
+}
+
+function addTargets(p) {
+  for (const name of p.brokers) {
+    p.target([name], p.left, p.yOf(name) - p.row / 2, p.right - p.left, p.row);
+    if (name === p.leader || !p.brokers.includes(p.leader)) continue;
+    const way = p.wayBetween(p.leader, name);
+    const [[x, from], [, to]] = way.length > 2 ? way.slice(1, 3) : way;
+    p.target([p.leader, name], x - LINK_WIDE / 2, Math.min(from, to), LINK_WIDE, Math.abs(to - from));
+  }
+  p.target([p.run.producer], 0, p.shopTop, p.shopWide, p.shopTall);
 }
 
 // A band behind the brokers of each rack. Its name ends before `right`.

@@ -87,6 +87,8 @@ class Failover(ThreeLogs, files="failover"):
 
     def _choose(self, partitions: list[Replicas]) -> Choice:
         for milestone in "lost", "regained", "twice", "recognised":
+            if milestone == "recognised" and partitions[0].run.is_whole:
+                break  # a theatre's reader looks for the fault
             for replicas in partitions:
                 for write in replicas.having(milestone):
                     return replicas, write
@@ -114,7 +116,7 @@ class Failover(ThreeLogs, files="failover"):
                 failures.append((replicas, moment))
         if failures:
             return failures[0]
-        if self.is_built_in:
+        if self.is_built_in or first.run.is_whole:
             return first, first.run.last
         raise Missing(NOT_IN_SPAN if self._drawn.has_span else NO_FAILURE)
 

@@ -59,7 +59,7 @@ class SmallPrint:
             replica=len(self.partition.logs.keys() - scene["logs"].keys()),
             producer=0 if scene["is_long"] else scene["producers"] - 1,
         )
-        if len(self.run.partitions) > 1:
+        if len(self.run.partitions) > 1 and not self.run.is_whole:
             yield "Choose with topic= and partition=."
         yield from self._added_brokers()
         if self.focus.transaction:

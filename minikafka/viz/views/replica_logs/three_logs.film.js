@@ -5,7 +5,7 @@
 //
 // `motions` holds the run's `messages` (three_logs.messages.js) and `silences` (three_logs.silences.js).
 
-import { direct, fittingSteps } from "../../kit/view.director.js";
+import { direct, fittingSteps, focusedRank } from "../../kit/view.director.js";
 import { between } from "../../kit/view.shapes.js";
 import { valueAt } from "../../kit/scene.state.js";
 import { BARRIER, shareAt } from "./three_logs.messages.js";
@@ -158,7 +158,7 @@ function pointsFor(run, motions, opening, steps) {
 }
 
 // The points of a film from `opening` to the `summary`, with as many of the `candidates` as its time allows.
-export function filmSteps(run, motions, opening, candidates, summary) {
+export function filmSteps(run, motions, opening, candidates, summary, focusUs) {
   const ending = { moment: run.end, time: run.until_us, sentence: summary };
   const timed = candidates.map(step => ({ time: timeOf(run, step.moment), ...step }));
   const isInFilm = ({ moment, time }) =>
@@ -166,10 +166,10 @@ export function filmSteps(run, motions, opening, candidates, summary) {
   const events = inOrder(timed.filter(isInFilm));
   const all = [...events, ...waitSteps(run, motions, [opening, ...events, ending])];
   all.sort((a, b) => a.moment - b.moment || a.time - b.time);
-  const byRank = (a, b) => a.rank - b.rank;
+  const byRank = (a, b) => focusedRank(a, focusUs) - focusedRank(b, focusUs);
   const ranked = [...[...all].sort(byRank).slice(0, MOST_STEPS), FULL_WORDS].sort(byRank);
   const pointsWith = kept => pointsFor(run, motions, opening, [...toldSteps(all, new Set(kept)), ending]);
-  return direct(fittingSteps(ranked, pointsWith));
+  return direct(fittingSteps(ranked, pointsWith), focusUs);
 }
 
 // The index of the first step with a sentence after the opening.

@@ -24,10 +24,9 @@ from minikafka.simulator.replay.stories import Story, check_acts, play
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import trace_of
 from minikafka.viz.kit.labels import records_text
+from minikafka.viz.kit.price import Price, price_of
 from minikafka.viz.kit.run import Missing, Run, paragraph
 from minikafka.viz.kit.waiting import empty_text
-from minikafka.viz.scene.scene import Price
-from minikafka.viz.scene.scene import scene as scene_of
 from minikafka.viz.views.replica_logs.notes import SmallPrint
 from minikafka.viz.views.replica_logs.partition import Replicas
 from minikafka.viz.views.replica_logs.scene import Excerpt
@@ -98,7 +97,7 @@ class ThreeLogs(StoryView):
     @property
     def price(self) -> Price:
         """The cost of the faults in the displayed run, as in `Theatre.price`."""
-        return scene_of(trace_of(self.sim)).price
+        return price_of(trace_of(self.sim))
 
     @property
     def _position(self) -> str:

@@ -1,1 +1,0 @@
-"""`Theatre`: widget.py has its class, and theatre.js draws it."""
