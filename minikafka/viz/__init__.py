@@ -2,9 +2,9 @@
 
 A view is a step-by-step diagram of one subject, such as `Batching` or `Failover`. Pass it a
 simulator to draw your own run, or call it without one to see a built-in scenario. A comparison,
-such as `Microscope`, replays several views together. `Theatre` and `SpaceTime` show more detail.
-`Overview` summarizes a whole run, and `picture` draws logs as text. Subclass `View` to write a view
-of your own.
+such as `Microscope`, replays several views together. `Theatre` adds a menu of faults to three of
+them, and `SpaceTime` shows each message. `Overview` summarizes a whole run, and `picture` draws
+logs as text. Subclass `View` to write a view of your own.
 
 The widgets need the `lab` extra. They are imported on first use, so importing this package is fast.
 They have these limitations:
@@ -21,17 +21,15 @@ They have these limitations:
 For contributors, the package is organized as follows:
 
     views/        the overview and the nine views, with one folder each
+    kit/          everything that a view may use: its run, shapes, symbols, controls and the replay
     comparisons/  the widgets that are made of views
-    instruments/  the detailed widgets, such as the theatre, with one folder each
-    scene/        a cluster's state over time, for both views and instruments
+    theatre/      three views with a menu of faults
+    instruments/  the detailed widgets, such as `SpaceTime`, with one folder each
     course/       the cards for predictions and progress
-    widgets/      code common to all widgets: base classes, shapes, symbols and the play bar
     workload/     a producer and a consumer under chosen settings, and their measurements
-    shared/       conventions that several diagrams share, such as labels and colours
-    render/       rendering to SVG, HTML or a chart, and the theme
+    notebook/     a widget's connection to a notebook, and its saved form
+    render/       output as SVG, HTML or a chart, and the theme
     picture.py    text diagrams: `picture(trace)`, `picture(statistics)`
-    replay.py     tokens (strings that restore a run with its faults), and built-in scenarios
-    token_imports.py  limits on the code that a token may run
     twins.py      compares two settings under the same faults, over many seeds
 
 Diagrams are drawn mostly from a run's trace, its files and `statistics()`. They all take logs,

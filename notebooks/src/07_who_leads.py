@@ -194,9 +194,8 @@ ask("07.returns", latest, Election(sim, title="A follower returns"))
 # %% [markdown]
 # ## Can you make them disagree?
 #
-# A `Theatre` lets you break a run at any moment, and shows each node's log. Press ▶ to see
-# the first election again. Then pause, and click a node or a link to break it. **more** adds the
-# details.
+# A `Theatre` lets you break a run at any moment. Press **replay** to see the first election again.
+# Then click a node or a link, and choose a fault. Kill a second node, and bring one back.
 
 # %%
 from minikafka.viz import Theatre

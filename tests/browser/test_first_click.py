@@ -5,6 +5,8 @@ import shutil
 
 import pytest
 
+from tests.viz.theatre.visits import Reader, break_the_quorum
+
 from .test_site import PAGES, TWO_FRAMES, Visit
 
 pytestmark = pytest.mark.skipif(not shutil.which("npm"), reason="needs npm to download Pyodide")
@@ -19,8 +21,8 @@ STATUSES = "cells => cells.map(cell => cell.dataset.status ?? '')"
 def open_page(browser, server):
     visits = []
 
-    def open_page(name, home=server):
-        visits.append(visit := Visit(browser, home, name, reduced_motion="reduce"))
+    def open_page(name, home=server, **options):
+        visits.append(visit := Visit(browser, home, name, reduced_motion="reduce", **options))
         visit.page.set_default_timeout(300_000)
         visit.page.evaluate(TWO_FRAMES)
         assert not [each for each in visit.requested if re.search("/(kernel|plotly)-", each)]
@@ -67,6 +69,15 @@ def test_impatient_clicks_start_python_and_send_one_order(open_page):
     own_run.get_by_role("button", name="Run").click()
     wait_for_python(page)
     assert drawing(cell) == after  # no cell has run twice
+
+
+@pytest.mark.release
+def test_a_finger_breaks_the_quorum_on_a_phone(open_page):
+    page = open_page("07_who_leads.html", viewport={"width": 375, "height": 667}, has_touch=True)
+    reader = Reader(page.locator(".mk-theatre"), press=page.touchscreen.tap)
+    reader.undo()  # the chapter's own kill
+    break_the_quorum(reader, leader=3)
+    assert page.evaluate("document.documentElement.scrollWidth") <= 375
 
 
 # Asks for the code of each module again, and prints the files that Python must compile for that.

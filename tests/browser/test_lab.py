@@ -22,6 +22,7 @@ import pytest
 from minikafka.lab.course import notebook_copies
 from minikafka.lab.course.build_kafka.kafka import our_code
 from tests import waiting
+from tests.viz.theatre.visits import Reader, break_the_quorum
 
 ROOT = Path(__file__).parent.parent.parent
 INSIDE = re.compile(r"((https?|wss?)://(127\.0\.0\.1|localhost)[:/]|data:|blob:|about:)")
@@ -29,7 +30,7 @@ LATE = "[anywidget] Failed to initialize model."
 """anywidget logs this after 2 s. test_slow_laptop.py shows that such a widget works."""
 CHAPTER = "00_the_whole_game.ipynb"
 THEATRE = """from minikafka.viz import Theatre
-Theatre("kafka_failover", acts=["5 s: kill broker-3"], at_ms=4_000, view="plain")"""
+Theatre("election", seed=82, view="raft")"""
 
 
 class Session:
@@ -266,23 +267,13 @@ def test_a_cell_is_run_and_left_from_its_widget(session: Session, view: Any) -> 
     assert session.page.evaluate(count) == cells
 
 
-def test_a_reader_breaks_a_cluster_and_the_run_forks(session: Session) -> None:
-    """In the theatre: click a broker, press kill; the kernel plays the run again."""
+def test_a_reader_breaks_a_quorum_and_repairs_it(session: Session) -> None:
     session.page.evaluate(EDIT, ['check("00.1"', THEATRE])
     session.command("notebook:run-cell")
     session.page.evaluate(SHOW, "Theatre(")
     theatre = session.page.locator(".mk-theatre")
-    theatre.get_by_text("Click a broker to break it.").wait_for(timeout=60_000)
-    theatre.locator(".mk-picture").get_by_text("broker 3", exact=True).click()
-    theatre.get_by_role("button", name="kill", exact=True).click()
-    theatre.get_by_text("Press play to see what happens.").wait_for(timeout=60_000)
-    theatre.get_by_text("4.000 s · broker 3 is killed").wait_for()
-    theatre.get_by_role("button", name="more").click()
-    theatre.get_by_role("button", name="Fork 2: kill broker 3").wait_for()
-    theatre.get_by_text("No leader for the orders.").wait_for()
-    assert theatre.locator(".mk-clock").inner_text() == "4.000 s"
-    theatre.press("z")
-    theatre.get_by_text("No leader for the orders.").wait_for(state="detached")
+    theatre.get_by_text("Click a node").wait_for(timeout=60_000)
+    break_the_quorum(Reader(theatre), leader=3)
 
 
 def test_light_and_dark_follow_jupyterlab(session: Session, view: Any) -> None:
@@ -393,6 +384,7 @@ def test_a_learners_function_outlives_the_kernel(
 CHART = """from ipywidgets import IntSlider
 from minikafka.lab import LiveChart
 from minikafka.viz import Chart
+from tests.viz.theatre.visits import Reader, break_the_quorum
 
 def load(partitions):
     title = f"Each partition gets {1_000 // partitions} orders"

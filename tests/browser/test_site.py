@@ -29,6 +29,7 @@ from minikafka import lab
 from minikafka.lab.course.chapters import CHAPTERS, LESSONS
 from minikafka.ruleset import NAMES
 from minikafka.trace import KINDS
+from tests.viz.theatre.visits import Reader
 
 from .test_lab import assert_closed, assert_open
 from .test_sliders import SHOP, UNDER_SLIDERS, assert_side_by_side
@@ -518,11 +519,10 @@ def test_a_chapter_runs_in_the_browser(browser: Any, server: str, folder: Path) 
     assert_accessible(page)
 
     run('from minikafka.viz import Theatre\nTheatre("kafka_failover", at_ms=4_000, view="plain")')
-    theatre = cell.locator(".mk-theatre")
-    theatre.get_by_role("button", name="more").click()
-    theatre.get_by_role("button", name="Choose broker 2").click()
-    theatre.get_by_role("button", name="kill", exact=True).click()
-    theatre.get_by_role("button", name="Fork 1: kill broker 2").wait_for(state="attached")
+    reader = Reader(cell.locator(".mk-theatre"))
+    reader.click("broker 3")
+    reader.choose("kill")
+    reader.ends_with("Broker 3 is down, but every partition has a leader.")
 
     assert run('check("00.1", (10, 4, 6))').startswith("✓ accepted")
     assert cell.locator(".c-mi").all_inner_texts() == ["10", "4", "6"]

@@ -18,6 +18,8 @@ pytest.importorskip("playwright", reason="needs playwright")
 
 from playwright.sync_api import expect
 
+from tests.viz.theatre.visits import Reader
+
 from .test_lab import EDIT, RAN, ROOT, SHOW, Session
 from .test_sliders import SHOP
 from .test_two_days import PANEL, Notebook, write
@@ -112,9 +114,10 @@ def test_a_late_widget_keeps_its_still_picture_and_then_follows_the_kernel(opene
     for cell in card, verdict:
         cell.locator(".mk-first .mk-picture text").first.wait_for()
     theatre.get_by_role("heading", name="A later title").wait_for()
-    theatre.locator(".mk-theatre").press("3")
-    theatre.locator(".mk-theatre").press("k")
-    theatre.get_by_text("Press play to see what happens.").wait_for()
+    reader = Reader(theatre.locator(".mk-theatre"))
+    reader.click("broker 3")
+    reader.choose("kill")
+    reader.ends_with("Broker 3 is down")
     notebook.shows(".mk-saved", 0)
     assert notebook.complaints == []
 

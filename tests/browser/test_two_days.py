@@ -18,6 +18,7 @@ pytest.importorskip("playwright", reason="needs playwright")
 from playwright.sync_api import expect
 
 from bench.lab import jupyterlab
+from tests.viz.theatre.visits import Reader
 
 from .test_lab import ROOT, Session, wait_until
 
@@ -92,11 +93,10 @@ class Notebook(Session):
         )
 
     def kill_the_broker(self) -> None:
-        theatre = self.page.locator(".mk-theatre").first
-        if theatre.locator(".mk-more").inner_text().startswith("more"):
-            theatre.locator(".mk-more").click()
-        theatre.get_by_role("button", name="Choose broker 1").click()
-        theatre.get_by_role("button", name="kill", exact=True).click()
+        reader = Reader(self.page.locator(".mk-theatre").first)
+        reader.widget.press("Home")
+        reader.click("broker 1")
+        reader.menu.get_by_role("button", name="kill").click()
 
 
 def write(path: Path, *cells: str) -> None:
@@ -166,19 +166,19 @@ def test_a_notebook_lives_through_two_days(browser: Any, tmp_path: Path) -> None
         notebook.shows(".mk-widget", len(WIDGETS))
         notebook.shows(".mk-saved", 0)
         notebook.kill_the_broker()
-        theatre.get_by_role("button", name="Fork 1: kill broker 1").wait_for()
+        theatre.get_by_text("kill broker-1").wait_for()
         assert notebook.complaints == []
 
         # The kernel restarts while the theatre waits for it.
-        theatre.press("z")
+        Reader(theatre).undo()
         deaf = json.dumps({"code": "theatre.unobserve_all('request')"})
         notebook.evaluate(f"await panel.sessionContext.session.kernel.requestExecute({deaf}).done")
         notebook.kill_the_broker()
-        theatre.get_by_text("Simulating …").wait_for()
+        theatre.get_by_text("The story runs again …").wait_for()
         notebook.evaluate("await panel.sessionContext.restartKernel()")
         notebook.shows(".mk-ended", len(WIDGETS))
-        theatre.get_by_text("This is a recording. Run this").wait_for()
-        for widget in [theatre, *page.locator(".mk-first").all()]:
+        theatre.get_by_text("This is a recording. To make it live").wait_for()
+        for widget in page.locator(".mk-first").all():
             widget.press("Home")
             widget.get_by_role("button", name=re.compile("^[Pp]lay$")).click()
             expect(widget.locator(".mk-track input")).not_to_have_value("0", timeout=WAIT_MS)
@@ -187,7 +187,7 @@ def test_a_notebook_lives_through_two_days(browser: Any, tmp_path: Path) -> None
 
         # Running the cells makes them live again, and saves the answer that was given meanwhile.
         notebook.command("notebook:run-all-cells")
-        theatre.get_by_text("Click a broker to break it.").wait_for()
+        theatre.get_by_text("Click a node or a link to break it.").wait_for()
         notebook.shows(".mk-ended", 0)
         wait_until(lambda: progress.exists() and "left" in progress.read_text())
         notebook.command("docmanager:save")

@@ -165,8 +165,8 @@ def test_a_stored_exercise_says_your_turn(path: Path) -> None:
 
 @pytest.mark.parametrize("chapter", COURSE, ids=lambda it: it.number)
 def test_the_course_draws_with_views(chapter: Chapter) -> None:
-    others = {"00": "Pipelines", "03": "WireExplorer", "04": "SpaceTime", "07": "Theatre"}
-    allowed = VIEWS | {"Chart", others.get(chapter.number)}
+    others = {"00": "Pipelines", "03": "WireExplorer", "04": "SpaceTime"}
+    allowed = VIEWS | {"Chart", "Theatre", others.get(chapter.number)}
     text = (ROOT / "notebooks" / chapter.file).read_text(encoding="utf-8")
     assert {*re.findall(r"\b([A-Z]\w+)\(", text)} & {*viz.__all__} <= allowed, (
         "use a view here, because it is simpler than an instrument. Add a new view to VIEWS"

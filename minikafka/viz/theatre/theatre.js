@@ -5,6 +5,7 @@
 //     theatre.menu.js      the menu itself
 
 import { button } from "../kit/drawing.js";
+import { waitForKernel } from "../kit/frame.js";
 import { choice } from "../kit/view.controls.js";
 import { momentOf } from "../kit/view.director.js";
 import { drawingOf, moduleOf, View } from "../kit/view.js";
@@ -98,9 +99,19 @@ class Theatre extends View {
   // Ask the kernel for the run with these acts. `then` says how to go on when it has come.
   request(acts, then) {
     this.pause();
-    if (this.needKernel()) this.say("The story runs again …");
-    this.awaited = { ...then, id: Math.random() };
-    this.save({ request: { id: this.awaited.id, acts } });
+    const awaited = { ...then, id: Math.random() };
+    this.awaited = awaited;
+    if (this.needKernel()) {
+      this.say("The story runs again …");
+      waitForKernel(this.model, words => this.awaited === awaited && this.say(words));
+    }
+    this.save({ request: { id: awaited.id, acts } });
+  }
+
+  onKernelEnd() {
+    super.onKernelEnd();
+    if (this.awaited) this.needKernel();
+    this.awaited = undefined;
   }
 
   onResponse() {

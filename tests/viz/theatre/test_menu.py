@@ -7,7 +7,7 @@ from playwright.sync_api import expect
 
 from minikafka.viz import Theatre, TwoTheatres
 from tests.viz.theatre.stories import shop, with_a_program
-from tests.viz.theatre.visits import Visit, break_the_quorum
+from tests.viz.theatre.visits import Reader, break_the_quorum
 from tests.viz.views.helpers import show as show
 
 
@@ -17,7 +17,7 @@ def visit(show):
         page = show(theatre, is_live)
         page.evaluate("width => document.querySelector('main').style.width = `${width}px`", width)
         page.evaluate("() => new Promise(done => requestAnimationFrame(() => setTimeout(done)))")
-        return Visit(page.locator(".mk-theatre"))
+        return Reader(page.locator(".mk-theatre"))
 
     return opened
 

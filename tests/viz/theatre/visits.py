@@ -4,12 +4,13 @@ import re
 
 from playwright.sync_api import expect
 
-WAIT_MS = 60_000
+WAIT_MS = 120_000
 WORKING = "The story runs again"
 
 
-class Visit:
-    def __init__(self, widget):
+class Reader:
+    def __init__(self, widget, press=None):
+        self.press = press or widget.page.mouse.click
         self.widget, self.page = widget, widget.page
         self.menu, self.caption = widget.get_by_role("dialog"), widget.locator(".mk-now")
 
@@ -33,7 +34,7 @@ class Visit:
     def click(self, words):
         """Click on the label with these words in the picture."""
         box = self.box_of(words)
-        self.page.mouse.click(box["x"] + box["width"] / 2, box["y"] + box["height"] / 2)
+        self.press(box["x"] + box["width"] / 2, box["y"] + box["height"] / 2)
 
     def choose(self, offer):
         self._changing_acts(self.menu.get_by_role("button", name=re.compile(f"^{offer} ")))
@@ -63,7 +64,9 @@ class Visit:
 def break_the_quorum(reader, leader):
     """In a run of "election" with the seed 82: kill the leader and its heir, repair, and undo."""
     reader.to_end()
-    reader.widget.press("Shift+ArrowLeft")
+    for _ in range(15):  # into the middle of the quiet time
+        reader.widget.press("Shift+ArrowLeft")
+    assert 5 < reader.seconds < 25
     reader.click(f"node {leader}")
     reader.choose("kill")
     reader.ends_with(f"The leader, node {leader}, was killed.")

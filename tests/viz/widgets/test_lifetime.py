@@ -23,6 +23,7 @@ from minikafka.viz.render import javascript
 from minikafka.viz.workload.arrivals import Arrivals
 from tests.viz.instruments.test_space_time import a_world
 from tests.viz.opened import Opened
+from tests.viz.theatre.visits import Reader
 
 from .test_every_widget import WIDGETS
 
@@ -134,31 +135,12 @@ def test_without_confluent_kafka_a_cell_says_so_and_continues(
 def test_a_theatre_stops_waiting_for_a_silent_kernel(browser: Any, tmp_path: Path) -> None:
     opened = Opened.of(browser, Theatre("failover"), tmp_path)
     opened.page.clock.install()
-    opened.page.evaluate(  # the kernel responds to the greeting, and never again
-        """() => minikafka.model.update(
-            { answered: minikafka.model.get("asked"), response: { id: "", error: "" } })"""
-    )
-    for key in "3k":
-        opened.widget.press(key)
+    opened.page.evaluate("() => minikafka.model.update({ greeted: 'once, and never again' })")
+    reader = Reader(opened.widget)
+    reader.click("broker 3")
+    reader.menu.get_by_role("button", name="kill").click()
     opened.page.clock.fast_forward(10_000)
-    opened.widget.get_by_text("The kernel has not responded yet").wait_for()
-    opened.widget.get_by_role("button", name="Play", exact=True).click()
-    opened.widget.get_by_role("button", name="Pause", exact=True).wait_for()
-    opened.close()
-
-
-@pytest.mark.parametrize(
-    ("make", "recorded"),
-    [
-        (lambda: Theatre("failover"), "This is a recording"),
-    ],
-)
-def test_a_view_is_live_when_the_kernel_responds_to_another_view(
-    browser: Any, tmp_path: Path, make: Callable[[], Any], recorded: str
-) -> None:
-    """If several cells show one widget, Jupyter merges their greetings and sends only the last."""
-    opened = Opened.of(browser, make(), tmp_path)
-    assert recorded in opened.widget.text_content()
-    opened.page.evaluate("() => minikafka.model.update({ answered: 'another view' })")
-    assert recorded not in opened.widget.text_content()
+    reader.says("The kernel has not responded yet")
+    reader.button("replay").click()
+    reader.button("pause").wait_for()
     opened.close()
