@@ -29,10 +29,6 @@ from minikafka.support.numeric import plain
 IsPossible = Callable[[Any, Any], bool]
 """Called with a rule's result, and an object whose attributes are the rule's arguments."""
 
-Watch = Callable[[str, Callable[..., Any], str], Callable[..., Any]]
-"""Wraps a rule to record its calls (theatre/decisions.py). It is called with the rule's name, its
-function, and the name of its replacement or an empty string."""
-
 _POSSIBLE: dict[str, tuple[str, IsPossible]] = {}
 
 
@@ -238,19 +234,12 @@ class RuleSet:
     # --- rules/access.py ---
     is_allowed = _rule(access.is_allowed)
 
-    def __init__(
-        self, replaced: Mapping[str, Callable[..., Any]] | None = None, watch: Watch | None = None
-    ) -> None:
+    def __init__(self, replaced: Mapping[str, Callable[..., Any]] | None = None) -> None:
         if not isinstance(replaced, Mapping | None):
             raise RuleError(f"rules must map names to functions, but it is {replaced!r}")
         self.replaced = dict(replaced or {})
         for name, function in self.replaced.items():
             setattr(self, name, _Replacement(name, function))
-        self.watch = watch
-        if watch is not None:
-            for name in _POSSIBLE:
-                own = getattr(self.replaced.get(name), "__name__", name * (name in self.replaced))
-                setattr(self, name, watch(name, getattr(self, name), own))
 
     @classmethod
     def of(cls, rules: Rules) -> RuleSet:
@@ -258,9 +247,6 @@ class RuleSet:
         if rules is None:
             return OUR_RULES
         return rules if isinstance(rules, RuleSet) else cls(rules)
-
-    def __deepcopy__(self, memo: object) -> RuleSet:
-        return self  # it never changes
 
     def __repr__(self) -> str:
         return f"RuleSet({self.replaced or ''})"

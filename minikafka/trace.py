@@ -13,8 +13,8 @@ follow from this one field.
 
 A program's own calls, such as `send` and `poll`, are in a second list, `calls`
 (call_entries.py). A third one, `reports`, has what a node knows beyond its events, such as
-why a batch has to wait. Neither are events, because acts and tokens name a message by its event id,
-which a new event would change.
+why a batch has to wait. Neither are events, because an act names a message by its event id, which
+a new event would change.
 
 Recording has to be fast, so an event is a tuple with the message or the fields themselves, and
 becomes text only when it is read (`to_json`, `__str__`). The message and the fields must not be
@@ -167,11 +167,6 @@ class Trace:
         """Record extra information from a node in `reports`, after the latest event."""
         after = len(self.events) - 1
         self.reports.append(tuple.__new__(Call, (self.now, node, kind, after, what)))
-
-    def __getstate__(self) -> object:
-        """A copy reads its own account."""
-        state = {name: getattr(self, name) for name in Trace.__slots__}
-        return None, state | {"account": None, "_by_kind": None, "_calls": []}
 
     def __len__(self) -> int:
         return len(self.events)

@@ -8,12 +8,12 @@
       no leader              OfflinePartitionsCount
 
 Leaders report the first two alarms, so an offline partition raises neither of them. The metrics
-endpoint, `minikafka watch` and the theatre all use these definitions.
+endpoint and `minikafka watch` both use these definitions.
 
 The counters of changes can disagree:
 
 - As in Kafka, the metric for shrinks counts only those that a leader has proposed. It stays at 0
-  when the controller removes a dead broker from the ISRs. `watch` and the theatre count both kinds.
+  when the controller removes a dead broker from the ISRs. `watch` counts both kinds.
 - Apache Kafka's counters can be lower than minikafka's: a leader there does not count a change if
   the new metadata reaches it before the controller's response.
 - `watch` counts ISR changes and unclean elections by comparing its rounds. It starts at 0, and

@@ -6,5 +6,5 @@ simulated world, and the folders build on it:
 account/    what has happened in a run: each record's fate, the logs, the groups
 programs/   a user's code as a simulated process
 listening/  real clients that join a simulated cluster
-replay/     playing a run again with faults
+replay/     playing a story with faults
 """

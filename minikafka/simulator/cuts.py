@@ -1,9 +1,7 @@
 """Network partitions: `Simulator.cut`, `isolate` and `heal`.
 
 A cut direction holds its messages (`Network._held`), and delivers them when it heals, as TCP would.
-
-Each fault first turns its targets into names (targets.py). Only the calls with those names are
-recorded, because a fork of the run has its own objects.
+Each fault first turns its targets into names (targets.py).
 """
 
 from __future__ import annotations
@@ -11,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from minikafka.simulator.replay.recording import recorded
 from minikafka.simulator.targets import Target
 
 type Simulator = Any  # its file imports this one
@@ -39,9 +36,16 @@ def isolate(sim: Simulator, target: Target) -> None:
         note_isolated(sim, name)
 
 
-def heal(sim: Simulator, ends: Sequence[Target]) -> None:
-    for names in sim._clients.ends_of(*ends):
-        _unblock(sim, names)
+def heal(sim: Simulator, targets: Sequence[Target]) -> None:
+    """Heal each cut direction that has all of these targets among its ends."""
+    for names in sim._clients.ends_of(*targets):
+        matching = [ends for ends in sim.network._held if all(name in ends for name in names)]
+        for ends in [names, names[::-1]] if len(names) == 2 else matching:
+            if ends in matching:
+                sim._record(ends[0], "healed", {"to": ends[1]})
+                at = sim.now + sim.network._latency_us(*ends)
+                for action, parcel, cause in sim.network._heal(*ends):
+                    sim._push(at, action, parcel, cause)
 
 
 def copy_faults(sim: Simulator, original: str, newcomer: str) -> None:
@@ -61,7 +65,6 @@ def copy_faults(sim: Simulator, original: str, newcomer: str) -> None:
         note_isolated(sim, newcomer)
 
 
-@recorded
 def block(sim: Simulator, source: str, target: str, *, both_ways: bool) -> None:
     places = sim.network._place(source), sim.network._place(target)
     for ends in [places, places[::-1]] if both_ways else [places]:
@@ -69,18 +72,5 @@ def block(sim: Simulator, source: str, target: str, *, both_ways: bool) -> None:
         sim.network._cut(*ends)
 
 
-@recorded
 def note_isolated(sim: Simulator, name: str) -> None:
     sim.network._isolated.add(sim.network._place(name))
-
-
-@recorded
-def _unblock(sim: Simulator, names: tuple[str, ...]) -> None:
-    """Heal each cut direction that has all of these names among its ends."""
-    matching = [ends for ends in sim.network._held if all(name in ends for name in names)]
-    for ends in [names, names[::-1]] if len(names) == 2 else matching:
-        if ends in matching:
-            sim._record(ends[0], "healed", {"to": ends[1]})
-            at = sim.now + sim.network._latency_us(*ends)
-            for action, parcel, cause in sim.network._heal(*ends):
-                sim._push(at, action, parcel, cause)

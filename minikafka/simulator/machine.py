@@ -19,11 +19,10 @@ from minikafka.simulator.disk import FlushFailed, Killed, MemoryFiles
 from minikafka.simulator.event_limit import spend
 from minikafka.simulator.hardware import MAX_SLOWDOWN, slowed
 from minikafka.simulator.leaders import NO_METADATA, newest_metadata
-from minikafka.simulator.listening.lock import Hold, exclusive, exclusively, is_beside
+from minikafka.simulator.listening.lock import Hold, exclusive, exclusively, is_beside, locked
 from minikafka.simulator.network import message_bytes
 from minikafka.simulator.programs.loop_guard import LoopGuard, is_own, longest_timeout_ms
 from minikafka.simulator.programs.real_sleep import IN_CALLBACK
-from minikafka.simulator.replay.recording import recorded
 from minikafka.support.numeric import plain
 from minikafka.trace import NO_CAUSE, warn_caller
 
@@ -91,7 +90,6 @@ class SimulatedHost:
         self._holds: list[Hold] = []
         self._departing = 0, 0  # heap numbers (after, last] of the current turn's messages
         self._sim = sim
-        self._recording = sim._recording
         self._make = make
         self._report: Callable[[BaseException], None] = sim._failures.add_from_callback
         """Takes the exception of a callback."""
@@ -166,7 +164,7 @@ class SimulatedHost:
             self.node.on_disk_error()
         self._die("killed", {"error": str(fault)} if isinstance(fault, OSError) else {})
 
-    @recorded
+    @locked
     def crash(self, *, torn: bool = False) -> None:
         """Simulate a power failure, which loses in-memory state and unflushed data.
 
@@ -182,7 +180,7 @@ class SimulatedHost:
             now = self._sim.now
             self.files.crash(self._sim.random_for(f"{self.name}/torn/{now}") if torn else None)
 
-    @recorded
+    @locked
     def kill(self) -> None:
         """Kill the process, as SIGKILL does. All its writes survive, even unflushed ones."""
         self._die("killed", {})
@@ -203,14 +201,14 @@ class SimulatedHost:
         for channel in list(self._channels):
             self._sim._close(channel, by=self, reason=reason)
 
-    @recorded
+    @locked
     def pause(self) -> None:
         """Suspend the node, as SIGSTOP does. Connections stay open, and incoming messages wait."""
         if self.alive and not self.is_paused:
             self._sim._record(self.name, "paused", {})
             self.is_paused = True
 
-    @recorded
+    @locked
     def resume(self) -> None:
         """Resume the node after `pause`. Its clock includes the time that it was paused."""
         if self.is_paused:
@@ -218,7 +216,7 @@ class SimulatedHost:
             self.is_paused = False
             self._take_turn()
 
-    @recorded
+    @locked
     def restart(self) -> None:
         """Restart the node from the data on its disk, after `kill`, `crash` or `close`.
 
@@ -232,7 +230,7 @@ class SimulatedHost:
         else:
             self._boot()
 
-    @recorded
+    @locked
     def close(self) -> None:
         """Shut the node down cleanly: hand over its roles, then close its files and connections.
 
@@ -504,7 +502,7 @@ class SimulatedBroker(SimulatedHost):
         self._earlier_metadata = newest_metadata([self]) if has_run_on_this_disk else NO_METADATA
         super()._boot()
 
-    @recorded
+    @locked
     def slow_down(self, part: str, factor: float) -> None:
         """Make the machine's "processor" or its "disk" take `factor` times as long for its work.
 
@@ -527,7 +525,7 @@ class SimulatedBroker(SimulatedHost):
             self._slowdowns[part] = factor
             self.hardware = self.files.hardware = slowed(self._own_hardware, **self._slowdowns)
 
-    @recorded
+    @locked
     def replace_disk(self) -> None:
         """Cut the power, and replace the disk with an empty one that is formatted for this node.
 

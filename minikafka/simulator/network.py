@@ -23,7 +23,6 @@ from typing import Any
 from minikafka.node import Channel, Closed, Message, Node, Request, Response, Unmuted
 from minikafka.simulator.hardware import Link, links_of
 from minikafka.simulator.listening.lock import exclusive
-from minikafka.simulator.replay.recording import Recording, recorded
 from minikafka.simulator.targets import Target
 from minikafka.wire.connection import (
     SIZE_BYTES,
@@ -88,7 +87,6 @@ class Network:
     def __init__(self, seed: int, default: Link | str) -> None:
         self._seed = seed
         self._defaults = links_of(default)
-        self._recording: Recording | None = None
         self._starts: Counter[str] = Counter()  # by node name
         self._places: dict[str, str] = {}
         """The process of each client that has one. Naming such a client means its process."""
@@ -119,7 +117,6 @@ class Network:
         for one, other in self._ends_of(source, target):
             self._set_link((one, other), link)
 
-    @recorded
     def _set_link(self, ends: tuple[str, str], link: Link) -> None:
         self._links[ends] = link
         for direction in self._open.get(ends, ()):

@@ -69,7 +69,7 @@ from minikafka.simulator.clusters import (
 from minikafka.simulator.disk import MemoryFiles
 from minikafka.simulator.hardware import Hardware, Link
 from minikafka.simulator.interrupts import INTERRUPTED
-from minikafka.simulator.listening.lock import exclusive, exclusively, is_beside
+from minikafka.simulator.listening.lock import exclusive, exclusively, is_beside, locked
 from minikafka.simulator.machine import SimulatedBroker, SimulatedHost
 from minikafka.simulator.network import Network
 from minikafka.simulator.programs.failures import Failures
@@ -77,7 +77,6 @@ from minikafka.simulator.programs.loop_guard import Deadlock as Deadlock
 from minikafka.simulator.programs.loop_guard import Idleness
 from minikafka.simulator.programs.process import Process
 from minikafka.simulator.programs.real_sleep import SleepWatch, current_watch
-from minikafka.simulator.replay.recording import Recording, recorded
 from minikafka.simulator.servers import ServerMachines
 from minikafka.simulator.snapshot import Snapshot
 from minikafka.simulator.targets import Target
@@ -191,25 +190,15 @@ class Simulator(Transport):
         self._all_arrivals: list[Arrivals] = []
 
         # What notices its mistakes (programs/loop_guard.py).
-        self._warns_of_nesting = self._warns_of_loops = True
+        self._warns_of_nesting = True
         self._sends = 0  # the calls of `Producer.send`, which may cause no event yet
         self._longest_timeout_ms = 0.0  # that the user has set for any node
         self._idleness = Idleness()
 
-        # Playing the run again (replay/).
+        # The acts of a story (replay/).
         self._missed_acts: dict[object, str] = {}  # with the reasons
         self._invented_acts: Sequence[Any] = ()  # by a search, during the run
         self._visitors: dict[str, Any] = {}  # the clients that acts have started, by name
-        options: dict[str, Any] = {
-            "bytes_on_wire": bytes_on_wire,
-            "network": network,
-            "hardware": hardware,
-            "rules": self.rules,
-        }
-        self._recording = self.network._recording = Recording(lambda: self.now, options)
-        """The program's calls, which `Theatre(sim)` replays to fork this run."""
-        if not trace or type(self) is not Simulator:
-            self._recording.stop("its simulator does not record calls")
 
     def __repr__(self) -> str:
         return f"Simulator(seed {self.seed}, {self.now / MS:g} ms, {self.count} events)"
@@ -232,7 +221,7 @@ class Simulator(Transport):
         return self._hardware
 
     @hardware.setter
-    @recorded
+    @locked
     def hardware(self, hardware: Hardware) -> None:
         self._hardware = _checked(hardware)
 
@@ -258,15 +247,13 @@ class Simulator(Transport):
             raise TypeError(f"listen must be a string such as 'server:9092', not {listen!r}")
         if files is not None and disk is None:
             raise TypeError("the simulator needs a MemoryFiles, so that a crash can lose data")
-        if self._recording.current is not None:
-            self._recording.stop("its program added a custom node")
         self._servers.require_free(listen)
         host = self._clients.start(node, lambda: SimulatedHost(self, lambda: node, listen, disk))
         if listen is not None:
             self._hosts[listen] = host
         return host
 
-    @recorded
+    @locked
     def server(self, make: Callable[[], Node], node_id: int = 1) -> SimulatedBroker:
         """Start your own broker implementation on an empty disk, and return its machine.
 
@@ -282,7 +269,7 @@ class Simulator(Transport):
 
         return self._servers.start_own(make, node_id)
 
-    @recorded
+    @locked
     @lists_configs(BrokerConfig)
     def broker(self, node_id: int = 1, **configs: Any) -> SimulatedBroker:
         """Start a stand-alone broker, and return its machine.
@@ -305,7 +292,7 @@ class Simulator(Transport):
             raise TypeError("the first argument is node_id; pass a dict as sim.broker(**configs)")
         return self._servers.start_stand_alone(node_id, configs)
 
-    @recorded
+    @locked
     @lists_configs(BrokerConfig, QuorumConfig, main=MAIN_CONFIGS)
     def cluster(
         self,
@@ -338,7 +325,7 @@ class Simulator(Transport):
             QuorumConfig(**configs)
         return self._start_cluster(numbered(*plain((brokers, controllers, racks))), name, configs)
 
-    @recorded
+    @locked
     @lists_configs(BrokerConfig, QuorumConfig, main=MAIN_CONFIGS)
     def add_broker(
         self, *, cluster: str | None = None, rack: str | None = None, **configs: Any
@@ -382,7 +369,7 @@ class Simulator(Transport):
             snapshot.create_topics(admin, self.run)
         return Copy(hosts, snapshot.not_copied)
 
-    @recorded
+    @locked
     def _start_cluster(
         self, nodes: Sequence[NodeLayout], name: str, configs: dict[str, Any]
     ) -> list[SimulatedBroker]:
@@ -408,7 +395,7 @@ class Simulator(Transport):
         """Return a cluster's broker machines: `cluster_hosts` without the dedicated controllers."""
         return [host for host in self.cluster_hosts(cluster) if host.address]
 
-    @recorded
+    @locked
     @lists_configs(
         ProducerConfig,
         keywords={"key_serializer": None, "value_serializer": None, "partitioner": None},
@@ -434,7 +421,7 @@ class Simulator(Transport):
             Producer(world=self, **configs)  # for Tab (config_help.py)
         return Producer(world=self, **self._client_configs("producer", cluster, given, configs))
 
-    @recorded
+    @locked
     @lists_configs(
         ConsumerConfig,
         keywords={"key_deserializer": None, "value_deserializer": None, "consumer_timeout_ms": inf},
@@ -464,7 +451,7 @@ class Simulator(Transport):
             Consumer(world=self, **configs)  # for Tab (config_help.py)
         return Consumer(world=self, **self._client_configs("consumer", cluster, given, configs))
 
-    @recorded
+    @locked
     @lists_configs(AdminConfig)
     def admin(
         self, given: Servers | None = None, /, *, cluster: str | None = None, **configs: Any
@@ -494,7 +481,7 @@ class Simulator(Transport):
         self._servers.check_reachable(configs.get("bootstrap_servers", ()))
         return ours | configs
 
-    @recorded
+    @locked
     def process(
         self, program: Program[Any], name: str | None = None, cluster: str | None = None
     ) -> Process:
@@ -662,12 +649,12 @@ class Simulator(Transport):
         cuts.heal(self, [each for each in (source, target) if each is not None])
 
     # --- time ------------------------------------------------------------------------
-    @recorded
+    @locked
     def run(self, ms: float) -> None:
         """Advance virtual time by `ms` milliseconds. During `listen`, this waits in real time."""
         self.run_until(None, milliseconds(ms, "ms"))
 
-    @recorded
+    @locked
     def call_later(self, delay_ms: float, call: Callable[[], object]) -> None:
         """Schedule `call` to run after `delay_ms` of virtual time.
 
@@ -681,7 +668,7 @@ class Simulator(Transport):
             raise ValueError(f"delay_ms must be at least 0 and no more than {LONGEST_MS:,}")
         self._push_call(self.now + int(delay_ms * MS), call)
 
-    @recorded
+    @locked
     def arrivals(
         self, per_ms: float, call: Callable[[], object], name: str | None = None
     ) -> Callable[[], None]:
@@ -799,8 +786,6 @@ class Simulator(Transport):
         Raises Deadlock if there is no timeout and no events remain. Ctrl-C takes effect between
         events, so you can continue the simulation afterwards.
         """
-        if self._recording.current is not None:  # `@recorded` would slow down every blocking call
-            return bool(self._recording.call(Simulator.run_until, self, done, timeout_ms))
         if self._running is not None and not is_beside(self):
             raise RuntimeError(BLOCKING_CALL)
         if self._is_interrupted:  # no Exception: a `finally` block would raise it instead

@@ -1,8 +1,6 @@
 """Turns the target of a network fault into its name in the network.
 
-      sim.cut(consumer, leader)     is     sim.cut("billing#2", "broker-1")
-
-A recording (replay/recording.py) stores only these names, because a fork has its own objects.
+sim.cut(consumer, leader)     is     sim.cut("billing#2", "broker-1")
 """
 
 from __future__ import annotations
@@ -11,6 +9,7 @@ from typing import Any, Protocol
 
 from minikafka.engine.client.facade import Facade
 from minikafka.node import Host
+from minikafka.simulator.listening.lock import is_listening
 from minikafka.simulator.programs.process import Process
 from minikafka.trace import unknown, warn_caller
 
@@ -50,7 +49,7 @@ def check(sim: Any, *names: str) -> None:
         if name in sim._starts or name in sim._clients._places:
             continue
         problem = unknown("node", name, sim._starts)
-        if not sim._recording.is_listening or not servers >= {*names} - {name}:
+        if not is_listening(sim) or not servers >= {*names} - {name}:
             raise ValueError(f"{problem}. Start a node or a client before its fault")
         if name not in sim._clients.awaited:
             sim._clients.awaited[name] = None

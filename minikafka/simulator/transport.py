@@ -26,8 +26,8 @@ from minikafka.node import (
     Unmuted,
 )
 from minikafka.simulator.clock import Clock
+from minikafka.simulator.listening.lock import locked
 from minikafka.simulator.network import ENDED, BytesOnWire, Direction, Network
-from minikafka.simulator.replay.recording import recorded
 from minikafka.support.numeric import plain
 from minikafka.trace import NO_CAUSE, Trace
 from minikafka.wire.connection import has_response
@@ -279,7 +279,7 @@ class Transport(Clock):
         self.network._forget(path.server._place, path.client._place, path.to_client)
 
     # --- faults of one message ---
-    @recorded
+    @locked
     def lose(self, sent: int) -> bool:
         """Drop an in-flight message. `sent` is the id of its "sent" event in the trace.
 
@@ -301,7 +301,7 @@ class Transport(Clock):
         self._lose(source, message.channel, message, plain(sent))
         return True
 
-    @recorded
+    @locked
     def delay(self, sent: int, ms: float) -> bool:
         """Delay an in-flight message by `ms` milliseconds.
 
@@ -322,7 +322,7 @@ class Transport(Clock):
         heapify(self._heap)
         return True
 
-    @recorded
+    @locked
     def repeat(self, sent: int) -> bool:
         """Deliver an in-flight request twice, as if a proxy had resent it.
 

@@ -69,9 +69,7 @@ class Facade:
                 f"the first argument of {cls.__name__} is bootstrap_servers, not {arguments[0]!r}; "
                 + _about_topics(cls.__name__.lower(), arguments[0])
             )
-        recording = getattr(configs.get("world"), "_recording", None)  # simulators only
-        client: Self = recording.new_client(cls) if recording else super().__new__(cls)
-        return client
+        return super().__new__(cls)
 
     def __init__(self, node: ClientNode, world: World | None) -> None:
         if world is not None and not hasattr(world, "host"):

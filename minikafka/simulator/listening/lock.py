@@ -25,6 +25,11 @@ listeners: list[Any] = []
 """Those that are open."""
 
 
+def is_listening(sim: Any) -> bool:
+    """Whether this simulator has an open listener."""
+    return sim._listener in listeners
+
+
 def is_beside(sim: Any) -> bool:
     """Whether a listener may run this simulator's events while the caller continues."""
     return sim._listener is not None and not LOCK._is_owned()
@@ -71,6 +76,22 @@ def exclusive[F: Callable[..., Any]](function: F) -> F:
     @wraps(function)
     def call(*arguments: Any, **keywords: Any) -> Any:
         return exclusively(function, *arguments, **keywords)
+
+    return cast(F, call)
+
+
+def locked[F: Callable[..., Any]](method: F) -> F:
+    """`exclusive` for a method that changes a simulator, but only while that simulator listens.
+
+    Otherwise a long run of another simulator would stop the listening one. The method's first
+    argument is the simulator, or has it in `_sim`.
+    """
+
+    @wraps(method)
+    def call(self: Any, /, *arguments: Any, **keywords: Any) -> Any:
+        if listeners and is_listening(getattr(self, "_sim", self)):
+            return exclusively(method, self, *arguments, **keywords)
+        return method(self, *arguments, **keywords)
 
     return cast(F, call)
 

@@ -18,8 +18,8 @@ def check_listen(sim: Any, port: object) -> int:
         )
     if sim._must_repeat:
         raise RuntimeError(
-            "a fork, a search or a sweep repeats its story from a seed, but no seed repeats what a "
-            "real client does, so a story cannot listen. Use sim.process or mk.script in it"
+            "a theatre, a search or a sweep repeats its story from a seed, but no seed repeats "
+            "what a real client does, so a story cannot listen. Use sim.process or mk.script in it"
         )
     if sim._is_advancing and not is_beside(sim):
         raise RuntimeError("call listen from your own code, and not from a scheduled function")

@@ -225,7 +225,7 @@ class LoopGuard:
             self._stop("nothing is scheduled to send one", ITERATION if is_iterating else LOOP)
         if is_iterating:
             self._warn(f"{self._no_record()}.", self._advice(ITERATION))
-        elif not idle.has_warned and sim._warns_of_loops:
+        elif not idle.has_warned:
             idle.has_warned = True
             warn_caller(f"{self._name} {self._no_record()}. {STOP} {self._advice(LOOP)}")
 
@@ -251,6 +251,6 @@ class LoopGuard:
         return self._repeats[subject]
 
     def _warn(self, problem: str, advice: str) -> None:
-        if not any(advice in each for each in self._warned) and self._sim._warns_of_loops:
+        if not any(advice in each for each in self._warned):
             self._warned.append(advice)
             warn_caller(f"{self._name} {problem} {advice}")

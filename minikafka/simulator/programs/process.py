@@ -34,13 +34,12 @@ from minikafka.engine.program import App, AsyncioProgram, Child, Program, never
 from minikafka.node import MS, NEVER, Node
 from minikafka.ruleset import RuleError
 from minikafka.simulator.interrupts import restore_signal_handlers, signal_handlers
-from minikafka.simulator.listening.lock import refuse_beside_listener
+from minikafka.simulator.listening.lock import locked, refuse_beside_listener
 from minikafka.simulator.programs.aio import PATCHING, cancellation
 from minikafka.simulator.programs.deaths import Death, is_in_users_code
 from minikafka.simulator.programs.real_sleep import IN_CALLBACK, IN_PROGRAM, SleepWatch
 from minikafka.simulator.programs.source_lines import Line, line_of_wait, summary_with_line
 from minikafka.simulator.programs.sqlite_locks import Databases, opener
-from minikafka.simulator.replay.recording import recorded
 from minikafka.support.extras import MissingExtra
 from minikafka.support.numeric import plain
 from minikafka.trace import NO_CAUSE
@@ -104,7 +103,7 @@ class Process:
     """
 
     def __init__(self, sim: Any, program: Program[Any], name: str, cluster: str | None) -> None:
-        self.name, self.program, self._recording = name, program, sim._recording
+        self.name, self.program = name, program
         self.cluster = cluster
         self._sim = sim
         self._struck_at: list[str] = []
@@ -158,7 +157,7 @@ class Process:
         """Whether `stop` has asked the process to shut down since it started."""
         self._run = _Run(self._sim, self)
 
-    @recorded
+    @locked
     def kill(self) -> None:
         """Kill the process, as SIGKILL does. No more of its code runs, not even `finally` blocks.
 
@@ -180,7 +179,7 @@ class Process:
                 raise ValueError(problem)
             self._sim._missed_calls[problem] = None  # a search's faults may have delayed the story
 
-    @recorded
+    @locked
     def on_exit(self, call: Callable[[], object]) -> None:
         """Register `call` to run every time the process is killed, fails or ends.
 
@@ -190,7 +189,7 @@ class Process:
         function("call", call, "db.rollback")
         self._exit_calls.append(call)
 
-    @recorded
+    @locked
     def kill_at_step(self, number: int | None) -> None:
         """Kill the process at step `number`, counting from now. Pass None to cancel.
 
@@ -207,7 +206,7 @@ class Process:
             self._require_not_ended("kill")
         self._run.aim(plain(number) or 0, stops=False)
 
-    @recorded
+    @locked
     def stop(self, step: int | None = None) -> None:
         """Ask the program to shut down, either now or at the given step (see `kill_at_step`).
 
@@ -259,21 +258,21 @@ class Process:
         """Whether the program has given work to an executor. No kill strikes inside that work."""
         return self._run.has_threads
 
-    @recorded
+    @locked
     def pause(self) -> None:
         """Suspend the program and its clients, as SIGSTOP does."""
         self._require_not_ended("pause")
         if self._run.state == "running":
             self._run.change("paused", "process_paused", "pause")
 
-    @recorded
+    @locked
     def resume(self) -> None:
         """Resume the program and its clients after `pause`."""
         if self.is_paused:
             self._run.change("running", "process_resumed", "resume")
             self._run.check_soon()
 
-    @recorded
+    @locked
     def restart(self) -> None:
         """Run the program again with new clients, after it has ended, failed or been killed."""
         if self.alive:

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
+from minikafka.simulator.listening.lock import locked
 from minikafka.simulator.programs.deaths import is_kafka_error
 from minikafka.simulator.programs.process import Process
-from minikafka.simulator.replay.recording import recorded
 from minikafka.simulator.simulator import Simulator
 
 RESTARTS, KAFKA_RESTARTS = 3, 30
 """The limits after other errors, and after Kafka's. Without one, a poison record never ends."""
 
 
-@recorded
+@locked
 def supervise(sim: Simulator, process: Process) -> list[BaseException]:
     """Restart a simulated process one second after each failure.
 

@@ -1,1 +1,1 @@
-"""Plays a run again with faults: either a story, or a program's recorded calls."""
+"""Plays a story with faults."""

@@ -1,6 +1,6 @@
 """An *act* is a fault or a repair at a given time. This file reads and writes acts.
 
-      in words                                              in a token (viz/replay.py)
+      in words                                              in the short form
       11 s: kill broker-3                                   11000k3
       11.8 s: cut the link between broker-1 and broker-2    11800c1-2
       3 s: kill shout-1                                     3000k@shout-1
@@ -33,7 +33,7 @@ from urllib.parse import quote, unquote
 
 from minikafka.simulator.hardware import MAX_SLOWDOWN
 
-ACTS = {
+LETTERS = {
     "kill": "k",
     "power": "p",
     "pause": "z",
@@ -52,10 +52,6 @@ ACTS = {
     "mend-rack": "u",
     "send": "w",
     "min-isr": "n",
-}
-"""The acts and their letters in a token. An act applies to a node, a link, a rack, a message in
-flight, the topics, or the election timers of all controllers."""
-LETTERS = ACTS | {
     "stop": "x",
     "widen": "y",
     "close": "q",
@@ -64,10 +60,10 @@ LETTERS = ACTS | {
     "slow-processor": "g",
     "replace-disk": "j",
 }
-"""A theatre has no button for these. "close" is a node's clean shutdown, and "stop" is a program's
-SIGTERM. A search uses "wait", and the search of a script also "stop" and "widen"."""
+"""The acts and their letters in the short form. "close" is a node's clean shutdown, and "stop" is a
+program's SIGTERM. A search uses "wait", and the search of a script also "stop" and "widen"."""
 LONGEST_WAIT_MS = 180_000
-"""The limit of "wait", so that a token from somebody else cannot make a run endless."""
+"""How long the "wait" acts of one run may take together. It also bounds the runs of a search."""
 WORDS = {
     "kill": ["kill {one}"],
     "power": ["power off {one}"],
@@ -332,5 +328,5 @@ def parse_acts(acts: Iterable[str | Act]) -> tuple[Act, ...]:
 
 
 def quoted(text: str) -> str:
-    """A text without the characters that separate the parts of a token."""
+    """A name in the short form, which allows only letters, digits, "_", "-" and "%"."""
     return quote(text, safe="").replace(".", "%2E").replace("~", "%7E")

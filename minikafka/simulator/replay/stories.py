@@ -67,7 +67,6 @@ def play(
 ) -> Simulator:
     """Play a story with these acts, to its end or to `at_ms`."""
     sim = Simulator(seed, network=network, rules=rules)
-    sim._recording.stop("it was played from a story")
     for act in parse_acts(acts):
         sim.call_later(act.at_ms, partial(begin, sim, act))
     if at_ms is not None:

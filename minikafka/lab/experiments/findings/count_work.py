@@ -101,9 +101,6 @@ def count_work(
     counts as lost. After the last item, `count_work` waits for repeats and misses any that come
     later. That wait is 1 s in a run without faults, and the group's session timeout plus 10 s in a
     run with faults. It is 90 s if a program is still down or a network link is still cut.
-
-    `Theatre(sim)` cannot add faults to a run that called `count_work`. Pass the story itself to
-    `Theatre` instead.
     """
     wanted = [*wanted]
     places = {item: place for place, item in enumerate(wanted)}

@@ -9,7 +9,7 @@
       a run without faults ─► for each seed, invent faults ─► judge the run ─► shrink the faults
       (its nodes, its length)       (program_faults.py, plans.py)
 
-The faults are acts of the theatre, so the theatre plays the very same run. A story starts its own
+The faults are acts, so the theatre can play the very same run from them. A story starts its own
 clients, and the judge needs none of them. It reads the trace for lost and duplicated records
 (simulator/account/), watches the brokers (invariants.py), notes what the story and its
 programs raise (findings/exceptions.py), and takes the count of their work (findings/count_work.py).
