@@ -30,12 +30,13 @@ For contributors, the package is organized as follows:
     notebook/     a widget's connection to a notebook, and its saved form
     render/       output as SVG, HTML or a chart, and the theme
     picture.py    text diagrams: `picture(trace)`, `picture(statistics)`
+    final_logs.py the logs at the end of a run, which picture.py draws
     twins.py      compares two settings under the same faults, over many seeds
 
 Diagrams are drawn mostly from a run's trace, its files and `statistics()`. They all take logs,
 leaders and record outcomes from simulator/account/, so they agree with each other. A diagram reads
 the trace directly for details that no other diagram shows. Some views also read the configs and
-logs of live nodes, and `Cluster` reads the simulator's private `_hosts` and `_listener`.
+logs of live nodes, and the simulator's private `_hosts` and `_listener`.
 CONTRIBUTING.md explains how to add a view, and LANGUAGE.md describes the visual conventions.
 """
 

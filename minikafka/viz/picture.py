@@ -29,11 +29,9 @@ from typing import Any
 from minikafka.simulator.listening.lock import exclusive
 from minikafka.support.escaping import escaped
 from minikafka.trace import Trace
-from minikafka.viz.kit.log_columns import Lane, LogColumns
-from minikafka.viz.kit.log_events import tell
+from minikafka.viz.final_logs import Lane, final_logs
 from minikafka.viz.kit.reassignments import NEW, REMOVED, SETTLED
-from minikafka.viz.kit.trace_index import DOWN, PAUSED, UP
-from minikafka.viz.kit.transactions import states_at
+from minikafka.viz.kit.trace_index import DOWN, PAUSED
 
 ROOM = 56
 """Columns for the offsets of one log. REPLICA_ROOM is for replicas, which also show a broker."""
@@ -72,10 +70,8 @@ def picture(thing: Trace | Any) -> Text:
     `thing` is a simulator, its trace, or a log, partition or broker that has a `statistics()`
     method. You can also pass the result of `statistics()`.
     """
-    from minikafka.trace import Trace
-
     if isinstance(thing, Trace):
-        return story_picture(tell(thing))
+        return trace_picture(thing)
     if hasattr(thing, "statistics"):
         return picture(thing.statistics())
     if hasattr(thing, "trace"):
@@ -86,19 +82,18 @@ def picture(thing: Trace | Any) -> Text:
     return _drawing([_of_statistics(partition) for partition in partitions])
 
 
-def story_picture(story: LogColumns, moment: int | None = None) -> Text:
-    """The logs of a story at a moment (the last one by default)."""
-    moment = story.last if moment is None else moment
-    lanes = [lane for lane in story.lanes if lane.log_end.at(moment) is not None]
-    if not any(lane.is_replica for lane in lanes):
-        return _drawing([_of_lane(lane, moment) for lane in lanes])
-    partitions = groupby(lanes, lambda lane: lane.name)
-    return _drawing([row for _, each in partitions for row in _replicas(list(each), moment)])
+def trace_picture(trace: Trace, topics: list[str] | None = None) -> Text:
+    """The logs of these topics at the end of a run. The default is all but the internal topics."""
+    lanes = final_logs(trace, topics)
+    if all(lane.is_in_sync is None for lane in lanes):
+        return _drawing([_of_lane(lane) for lane in lanes])
+    partitions = groupby(lanes, lambda lane: lane.partition.name)
+    return _drawing([row for _, each in partitions for row in _replicas(list(each))])
 
 
 @dataclass(slots=True)
 class _Row:
-    """One log, from statistics or from a story."""
+    """One log, from statistics or from a trace."""
 
     name: str
     log_start: int
@@ -118,51 +113,42 @@ class _Row:
         self.readers = {escaped(name): at for name, at in self.readers.items()}
 
 
-def _replicas(lanes: list[Lane], moment: int) -> list[_Row]:
+def _replicas(lanes: list[Lane]) -> list[_Row]:
     """The logs of one partition, the leader's first."""
-
-    epochs = {lane.broker: lane.epoch.at(moment) for lane in lanes}
-    latest = max((epoch for epoch in epochs.values() if epoch is not None), default=None)
-    isr = " ".join(lane.broker.removeprefix("broker-") for lane in lanes if lane.in_sync.at(moment))
-    lanes = sorted(lanes, key=lambda lane: latest is None or epochs[lane.broker] != latest)
+    latest = max((lane.leads for lane in lanes if lane.leads is not None), default=None)
+    isr = " ".join(lane.broker.removeprefix("broker-") for lane in lanes if lane.is_in_sync)
+    lanes = sorted(lanes, key=lambda lane: latest is None or lane.leads != latest)
     rows = []
     for lane in lanes:
         marks = []
-        if epochs[lane.broker] is not None and lane.down.at(moment) != DOWN:
-            marks.append("leader" if epochs[lane.broker] == latest else "deposed")
+        if lane.leads is not None and lane.life != DOWN:
+            marks.append("leader" if lane.leads == latest else "deposed")
         if lane is lanes[0]:
             marks.append(f"ISR {isr}")
-        elif lane.in_sync.at(moment) == 0:
-            marks.append(NOT_IN_SYNC[lane.standing.at(moment) or SETTLED])
-        rows.append(_of_lane(lane, moment, marks))
+        elif lane.is_in_sync is False:
+            marks.append(NOT_IN_SYNC[lane.standing])
+        rows.append(_of_lane(lane, marks))
     offsets = range(min(row.log_start for row in rows), max(row.log_end for row in rows))
+    has_signs = any(row.has_signs for row in rows)
     for lane, row in zip(lanes, rows, strict=True):
-        row.name, row.broker, row.every = (
-            lane.name if lane is lanes[0] else "",
-            lane.broker,
-            offsets,
-        )
-        row.has_signs = any(each.transactions for each in lanes)
+        row.name = row.name if lane is lanes[0] else ""
+        row.broker, row.every, row.has_signs = lane.broker, offsets, has_signs
     return rows
 
 
-def _of_lane(lane: Lane, moment: int, marks: Sequence[str] = ()) -> _Row:
-    files = zip(lane.segments.base, lane.segments.born, lane.segments.gone, strict=True)
-    alive = (base for base, born, gone in files if born <= moment and not -1 < gone <= moment)
-    at = {name: steps.at(moment) for name, steps in lane.readers.items()}
-    readers = {name: offset for name, offset in at.items() if offset is not None}
-    led, followed = lane.epoch.at(moment), lane.follows.at(moment)
-    epoch = followed if led is None else led
+def _of_lane(lane: Lane, marks: Sequence[str] = ()) -> _Row:
+    readers = {name: offset for name, offset in lane.readers.items() if offset is not None}
+    epoch = lane.follows if lane.leads is None else lane.leads
     note = f"  epoch {epoch}" if epoch is not None else ""
-    marks = [*marks, *STATES.get(lane.down.at(moment) or UP, ())]
+    marks = [*marks, *STATES.get(lane.life, ())]
     note += f"  {', '.join(marks)}" if marks else ""
-    start, end = lane.log_start.at(moment) or 0, lane.log_end.at(moment) or 0
-    row = _Row(lane.name, start, end, sorted(alive), readers, note)
-    row.groups = [escaped(name) for name in lane.groups if name in readers]
-    row.high_watermark = lane.high_watermark.at(moment) or 0
-    row.states, stable = states_at(lane.transactions, moment, row.high_watermark)
-    if lane.transactions:
-        row.note, row.has_signs = f"  LSO {max(start, stable)}{note}", True
+    log = lane.log
+    row = _Row(lane.partition.name, max(0, log.start.last), log.end.last, lane.bases, readers, note)
+    row.groups = [escaped(name) for name in readers if name in lane.groups]
+    row.high_watermark = max(0, log.high_watermark.last)
+    if lane.has_transactions:
+        row.states, stable = lane.transactions()
+        row.note, row.has_signs = f"  LSO {stable}{note}", True
     return row
 
 

@@ -1,4 +1,4 @@
-"""Counts acknowledged, lost and duplicated records over time, for the theatre and for verdicts.
+"""Counts acknowledged, lost and duplicated records over time, for prices, sweeps and verdicts.
 
 fates.py defines "lost" and "written twice".
 """
@@ -38,14 +38,6 @@ class Tally:
             (write.abandoned or 0, write.count) for write in writes.all if write.is_left_behind
         )
         """The running total of the records that are lost because their program has ended."""
-        self.lost_records = [
-            (self._history.time_of(write.lost), write.partition.name, offset, batch.epoch)
-            for write in acknowledged
-            if write.lost
-            for batch in write.appends[-1:]
-            for offset in write.offsets_in(batch)
-        ]
-        """The time in µs, partition, offset and epoch of each once stored record that is lost."""
 
         twice = [write for write in writes.all if write.is_written_twice]
         self.duplicates = self._totals(

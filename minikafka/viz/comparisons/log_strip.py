@@ -9,11 +9,10 @@ from minikafka.simulator.simulator import Simulator
 from minikafka.support.escaping import escaped
 from minikafka.trace import Trace
 from minikafka.viz.comparisons.comparison import Comparison, panel_of
-from minikafka.viz.kit.log_events import tell
 from minikafka.viz.kit.run import Run, counted, left_out, paragraph, simulator_of
 from minikafka.viz.kit.waiting import empty_text
 from minikafka.viz.notebook.base import unopened
-from minikafka.viz.picture import story_picture
+from minikafka.viz.picture import trace_picture
 from minikafka.viz.views.offsets.widget import Offsets
 from minikafka.viz.views.segments.widget import Segments
 
@@ -54,7 +53,7 @@ class LogStrip(Comparison):
             chosen = (Run(run.sim, topic) for topic in dict.fromkeys(topics))
             partitions = [partition for each in chosen for partition in each.partitions]
         self._ends = {it.name: max(0, it.log_at(run.last).end.at(run.last)) for it in partitions}
-        self._text = story_picture(tell(run.trace, topics=topics))
+        self._text = trace_picture(run.trace, topics)
         if not partitions:
             self.missing = empty_text(run, "logs", "This run has no log yet.")
             return

@@ -51,6 +51,8 @@ export const thousands = n => `${n}`.replace(/\B(?=(\d{3})+$)/g, ","); // toLoca
 // An easing curve that starts fast and ends slowly.
 export const ease = p => 1 - (1 - p) ** 3;
 export const plural = (count, noun) => `${count} ${noun}${count === 1 ? "" : "s"}`;
+export const listOf = words =>
+  words.length < 2 ? words.join("") : `${words.slice(0, -1).join(", ")} and ${words.at(-1)}`;
 
 export class Picture {
   constructor(width) {

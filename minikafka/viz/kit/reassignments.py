@@ -15,7 +15,7 @@ from typing import Literal
 from minikafka.simulator.account.history import NOT_YET, Partition, Timeline
 
 MOST_NAMED = 4
-SETTLED, NEW, REMOVED = range(3)  # a replica's standing, as in scene.state.js
+SETTLED, NEW, REMOVED = range(3)  # a replica's standing; see `standing_of`
 
 
 @dataclass

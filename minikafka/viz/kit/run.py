@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Mapping
 from numbers import Real
 from operator import attrgetter
@@ -11,7 +12,7 @@ from minikafka.engine.client.arguments import whole_number
 from minikafka.node import MS
 from minikafka.record.records import Record
 from minikafka.simulator.account import account_of
-from minikafka.simulator.account.history import NOT_YET, Partition
+from minikafka.simulator.account.history import NOT_YET, Partition, cluster_of
 from minikafka.simulator.account.sends import Send
 from minikafka.simulator.account.texts import text_of
 from minikafka.simulator.simulator import Simulator
@@ -23,6 +24,7 @@ from minikafka.viz.render.shapes import number
 
 Texts = list[str | None]  # a record's key and value, as short texts
 moment_of = attrgetter("moment")  # sorts deeds, changes and reads
+_SERVER = re.compile(r"(\w+-)?(broker|controller)-\d+")
 
 
 class Missing(Exception):
@@ -87,6 +89,17 @@ class Run:
     def events_so_far(self, *kinds: str) -> Iterator[tuple[int, Event]]:
         """The events of these kinds from the run's start to the span's end, with their moments."""
         return self.history.index.events(*kinds, last=self.last)
+
+    def servers(self, cluster: str | None = None) -> list[str]:
+        """The names of the brokers and controllers of one cluster or of all, oldest first.
+
+        Unlike `sim.cluster_hosts`, it also works for a bare trace, which has no machines.
+        """
+        names = [host.name for host in self.sim._hosts.values()]
+        if not names:
+            started = (event.node for _, event in self.history.index.events("started"))
+            names = [*filter(_SERVER.fullmatch, started)]
+        return [name for name in dict.fromkeys(names) if cluster in (None, cluster_of(name))]
 
     def reach(self, partition: Partition, since: int = 0) -> int:
         """The largest end offset that any replica of a partition has reached since a moment."""

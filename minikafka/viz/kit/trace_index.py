@@ -1,4 +1,4 @@
-"""The facts about a trace that `picture`, the space-time diagram and the theatre all need.
+"""The facts about a trace that `picture`, the space-time diagram and some views need.
 
 An event knows only its own moment. A message names its server by address and its topics by id, and
 does not know whether it will arrive. An `Index` looks these things up in the whole trace.
@@ -44,7 +44,6 @@ class Index:
     def __init__(self, trace: Trace) -> None:
         self.servers: dict[str, str] = {}  # address -> node name
         self.topics: dict[str, str] = {}  # topic id -> name
-        self.names: set[str] = set()  # of the topics that have records
         self.arrivals: dict[int, int] = {}  # a "sent" event -> its "delivered" or "dropped" event
         self.closings: dict[int, list[int]] = {}  # the id() of a channel -> when its ends closed
         self._fetches: dict[tuple[int, int], str] = {}  # by exchange
@@ -55,8 +54,6 @@ class Index:
                 self.closings.setdefault(id(what.channel), []).append(time)
             elif kind in CREATED:
                 self.topics[str(what.get("topic_id"))] = what["topic"]
-            elif kind == "append":  # a broker need not give its topics ids
-                self.names.add(what["topic"])
             if isinstance(what, Request) and kind == "delivered":
                 self.servers[what.channel.server] = node
             if isinstance(what, Request) and isinstance(what.body, FetchRequest):
@@ -91,6 +88,11 @@ def exchange_of(message: Request | Response) -> tuple[int, int]:
 def api_of(message: Request | Response) -> str:
     name = "" if message.body is None else type(message.body).__name__
     return name.removesuffix("Request").removesuffix("Response")
+
+
+def is_quorum_fetch(body: object) -> bool:
+    """Whether a request is a node's fetch of the metadata log."""
+    return isinstance(body, FetchRequest) and _fetch_by(body) == QUORUM_FETCH
 
 
 def _fetch_by(body: FetchRequest) -> str:

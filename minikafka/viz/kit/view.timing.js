@@ -1,8 +1,7 @@
 // What Batching and Fetching share: a time axis in µs, captions, the strip of a large run, and sliders with stored runs.
 
-import { sizeText, textWidth, thousands, whole } from "./drawing.js";
+import { listOf, sizeText, textWidth, thousands, whole } from "./drawing.js";
 import { DEAD } from "./glyphs.js";
-import { listOf } from "./scene.state.js";
 import { slider } from "./view.controls.js";
 import { View } from "./view.js";
 import { between, duration, partOf, roundUp, sum } from "./view.shapes.js";

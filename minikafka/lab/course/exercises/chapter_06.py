@@ -75,12 +75,12 @@ def _try_order(acks: str, copies: int, least: int, dead: int) -> tuple[bool, Sim
 
 def lose_one(sim: Simulator) -> str:
     """06.3: lose a record that was acknowledged with acks=1."""
-    from minikafka.viz.scene.scene import scene
+    from minikafka.viz.kit.price import price_of
 
     trace = sim.trace
     assert trace is not None, "this run has no trace."
     assert not {"all", "0"} & _acks(trace), "the shop must use acks=1."
-    acknowledged, lost, *_ = scene(trace).price
+    acknowledged, lost, *_ = price_of(trace)
     if lost:
         return f"{lost} of {acknowledged} acknowledged orders were lost."
     assert trace.of("killed", "crashed", "paused", "cut"), (

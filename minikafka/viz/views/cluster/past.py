@@ -55,8 +55,8 @@ class Past:
 
         clusters = defaultdict(list)
         self._hosts = [*dict.fromkeys(run.sim._hosts.values())]
-        for host in self._hosts:
-            clusters[cluster_of(host.name)].append(host.name)
+        for name in run.servers():
+            clusters[cluster_of(name)].append(name)
         holders = {broker for partition in run.partitions for broker in partition.logs}
         nodes = max(clusters.values(), key=lambda it: not holders.isdisjoint(it), default=[])
         self._has_other_clusters = len(clusters) > 1

@@ -1,7 +1,7 @@
 """The voters of a run and their requests to each other, as election.js draws them.
 
-The roles, timers and faults are columns of a `Scene`. A response does not say why a vote
-was refused, so each request also has those facts about its voter that can be the reason.
+The roles, timers and faults come from voters.py. A response does not say why a vote was refused,
+so each request also has those facts about its voter that can be the reason.
 """
 
 from __future__ import annotations
@@ -9,29 +9,21 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections.abc import Iterator
 from itertools import pairwise
-from typing import Any, NamedTuple, TypedDict
+from typing import Any, NamedTuple, NotRequired, TypedDict
 
-from minikafka.node import MS, Request, Response
-from minikafka.simulator.account.history import ABSENT, cluster_of
-from minikafka.trace import NO_CAUSE, Event, Trace
-from minikafka.viz.kit.link_changes import together
+from minikafka.node import MS, Request
+from minikafka.simulator.account.history import ABSENT
+from minikafka.trace import Event
 from minikafka.viz.kit.run import Missing, Run, counted, left_out
-from minikafka.viz.kit.trace_index import (
-    LIFE,
-    METADATA_TOPIC,
-    QUORUM_FETCH,
-    UP,
-    Index,
-    api_of,
-    exchange_of,
-)
-from minikafka.viz.scene.scene import Scene
-from minikafka.viz.scene.scene import scene as scene_of
+from minikafka.viz.kit.trace_index import LIFE, METADATA_TOPIC, UP, api_of, exchange_of
+from minikafka.viz.views.election.voters import Cut, Role, Voters
 from minikafka.viz.views.replica_logs.partition import HARMS
 
 MOST_VOTERS = 5
 AFTERMATH_US = 500_000
 """How long the scene goes on after an election, so that the winner can announce itself."""
+USUAL_TIMEOUT_US = 2_000_000
+"""If the timeout is unknown, this value only decides how many earlier messages are read."""
 CHANGES = (*LIFE, "cut", "healed", "quorum_role")
 APIS = ("Vote", "BeginQuorumEpoch", "EndQuorumEpoch")
 NO_ELECTION = "There is no election in this span. Choose a wider one, or kill the leader."
@@ -57,13 +49,23 @@ class Ballot(Route, total=False):
     is_behind: bool  # whether the candidate's log is behind the voter's
 
 
-class Details(TypedDict):
-    """What election.js needs beyond a `Scene`. Times are in µs since the run began."""
+class Scene(TypedDict):
+    """What election.js draws. Times are in µs since the run began."""
 
+    controllers: list[str]  # the voters; `Voters` describes the next six columns
+    quorum: dict[str, list[Role]]
+    life: dict[str, list[tuple[int, int]]]
+    harms: dict[str, list[tuple[int, str]]]
+    timeouts: dict[str, list[tuple[int, int, int]]]
+    cuts: list[Cut]
+    heard: dict[str, list[int]]
+    fetch_timeout_us: int | None  # None if the voters' config is unknown
     faults: list[tuple[int, str, str]]  # a time, a voter, and what has happened to it
     requests: list[Ballot]
     since: int  # the start of the election
     until: int  # the voters' last change
+    end: int  # of the picture
+    last_since: NotRequired[int]  # the start of the last election, if the whole run is drawn
     is_fast: bool  # whether fast.failover.enable is set
     timers: dict[str, list[tuple[int, int]]]
     """For each voter: when it has set a random timer, and when that is due. A tiny one has none."""
@@ -100,55 +102,45 @@ class Quorum:
 
     def __init__(self, run: Run) -> None:
         self.run = run
-        self.whole = _scene_of_quorum(run.trace, run.sim.now)
-
-        roles = self.whole.quorum
-        last_to_change = max(roles, key=lambda name: roles[name][-1][0], default="")
-        cluster = cluster_of(last_to_change)
-        self.voters = sorted(name for name in roles if cluster_of(name) == cluster)
+        self.past = Voters(run.history)
+        self.voters = self.past.names
         count = len(self.voters)
         if not 2 <= count <= MOST_VOTERS:
             raise Missing(
                 f"This view needs 2 to {MOST_VOTERS} voters, and this run has {count or 'none'}. "
                 "Start three with sim.cluster(brokers=3, controllers=3)."
             )
-        hosts = run.sim.cluster_hosts(cluster)
-        self.observers = len(hosts) - count  # how many brokers have no vote
+        self.observers = len(run.servers(self.past.cluster)) - count  # the brokers without a vote
 
-        # The engine and a tiny Kafka keep their configs in different places.
-        node = next(host.node for host in hosts if host.name in self.voters)
-        raft = getattr(node, "quorum", None)
-        config = getattr(raft, "config", node.config)
-        timeout_ms = getattr(config, "controller_quorum_fetch_timeout_ms", 0)
-        self.timeout_us = timeout_ms * MS or self.whole.fetch_timeout_us
-        self.is_fast = bool(getattr(node.config, "fast_failover_enable", None))
+        # The engine and a tiny Kafka keep their configs in different places. A bare trace has none.
+        node = next((it.node for it in run.sim.cluster_hosts() if it.name in self.voters), None)
+        config = getattr(node, "config", None)
+        of_quorum = getattr(getattr(node, "quorum", None), "config", config)
+        timeout_ms = getattr(of_quorum, "controller_quorum_fetch_timeout_ms", None)
+        self.timeout_us: int | None = None if timeout_ms is None else timeout_ms * MS
+        self.is_fast = bool(getattr(config, "fast_failover_enable", None))
 
-    def draw(self, span: Span) -> tuple[Scene, Details]:
+    def draw(self, span: Span) -> Scene:
         """The data that election.js draws for a span: the voters' states, and their requests."""
-        whole = self.whole
+        past = self.past
         end = min(span.until + AFTERMATH_US, self.run.until)
-        near = range(span.since - 2 * self.timeout_us, end + 1)
-        scene = Scene(
-            controllers=self.voters,
-            end=end,
-            fetch_timeout_us=self.timeout_us,
-            cuts=self._cuts(),
-            harms=whole.harms,
-            timeouts=whole.timeouts,
-        )
-        for name in self.voters:
-            scene.quorum[name] = whole.quorum[name]
-            scene.life[name] = whole.life[name]
-        for name, times in whole.heard.items():
-            scene.heard[name] = [time for time in times if time in near]
-
-        faults = self._events(*HARMS, "timeouts_moved")
+        near = range(span.since - 2 * (self.timeout_us or USUAL_TIMEOUT_US), end + 1)
+        faults = past.events(*HARMS, "timeouts_moved")
         ballots = _Ballots(self.run, self.voters).by_exchange.values()
-        return scene, Details(
+        return Scene(
+            controllers=self.voters,
+            quorum=past.roles,
+            life=past.lives,
+            harms=past.harms,
+            timeouts=past.timeouts,
+            cuts=past.cuts(),
+            heard=past.contacts(near),
+            fetch_timeout_us=self.timeout_us,
             faults=[(time, node, what.get("how", kind)) for time, node, kind, _, what in faults],
             requests=[ballot for ballot in ballots if ballot["sent"] in near],
             since=span.since,
             until=span.until,
+            end=end,
             is_fast=self.is_fast,
             timers={name: self._timers(name, near) for name in self.voters},
             logs={name: self._log(name, near) for name in self.voters},
@@ -158,8 +150,8 @@ class Quorum:
     def _timers(self, voter: str, near: range) -> list[tuple[int, int]]:
         return [
             (time, time + what["in_us"])
-            for time, node, kind, _, what in self.run.trace.reports
-            if (node, kind) == (voter, "election_timer") and time in near
+            for time, node, _, _, what in self.run.history.index.calls("election_timer")
+            if node == voter and time in near
         ]
 
     def _log(self, voter: str, near: range) -> list[tuple[int, int, int]]:
@@ -176,20 +168,6 @@ class Quorum:
             if time < near.stop and end != ABSENT:
                 changes.append((time, end, term))
         return changes
-
-    def _cuts(self) -> list[list[Any]]:
-        """The cut network links between voters, each as [since, until, from, to].
-
-        Cuts that begin or end together get the same time.
-        """
-        events = [each for each in self._events("cut", "healed") if each.what["to"] in self.voters]
-        joined = together(self.run.trace, enumerate(events))
-        times = {old.time: new.time for old, (_, new) in zip(events, joined, strict=True)}
-        return [
-            [times[since], times.get(until, until), *link]
-            for since, until, *link in self.whole.cuts
-            if self._are_voters(*link)
-        ]
 
     def notes(self, span: Span) -> Iterator[str]:
         if span.others:
@@ -242,12 +220,12 @@ class Quorum:
         """Whether the leader that was elected at the time `won` is down or has changed its role."""
         until = self.run.until
         is_up = False
-        for time, life in self.whole.life[winner]:
+        for time, life in self.past.lives[winner]:
             if time <= until:
                 is_up = life == UP
         if not is_up:
             return True
-        return any(won < time <= until for time, *_ in self.whole.quorum[winner])
+        return any(won < time <= until for time, *_ in self.past.roles[winner])
 
     def _reigns(self) -> Iterator[tuple[int, int, str]]:
         """From when and until when each elected controller has led the quorum, with its name.
@@ -258,8 +236,8 @@ class Quorum:
         wins = [win for win in self._becoming("Leader") if win.time <= until]
         ends = {}
         for voter in self.voters:
-            failures = [time for time, life in self.whole.life[voter] if life != UP]
-            ends[voter] = sorted(failures + [time for time, *_ in self.whole.quorum[voter]])
+            failures = [time for time, life in self.past.lives[voter] if life != UP]
+            ends[voter] = sorted(failures + [time for time, *_ in self.past.roles[voter]])
         for (won, voter), successor in pairwise([*wins, Turn(until, "")]):
             later = bisect_right(ends[voter], won)
             yield won, min([successor.time, *ends[voter][later : later + 1]]), voter
@@ -268,7 +246,7 @@ class Quorum:
         """When each voter has taken the role `wanted`, in order of time."""
         turns = []
         for voter in self.voters:
-            for time, role, *_ in self.whole.quorum[voter]:
+            for time, role, *_ in self.past.roles[voter]:
                 if role == wanted:
                     turns.append(Turn(time, voter))
         return sorted(turns)
@@ -279,9 +257,6 @@ class Quorum:
             other = event.what.get("to", event.node)
             if self._are_voters(event.node, other):
                 yield event.time
-
-    def _events(self, *kinds: str) -> list[Event]:
-        return [event for event in self.run.trace.of(*kinds) if event.node in self.voters]
 
     def _are_voters(self, *names: str) -> bool:
         return set(names).issubset(self.voters)
@@ -344,29 +319,6 @@ class _Ballots:
         if last is not None:
             candidates_end = (question.last_offset_epoch, question.last_offset)
             ballot["is_behind"] = candidates_end < (last.epoch, last.end)
-
-
-def _scene_of_quorum(trace: Trace, now: int) -> Scene:
-    """A scene with only the faults, and the voters' roles and fetches.
-
-    A scene with the clients and the logs would take much longer. The events get new ids, so their
-    causes are renumbered.
-    """
-    index = Index(trace)
-
-    def matters(event: Event) -> bool:
-        if isinstance(event.what, Request | Response):
-            return index.kind_of(event.what) == QUORUM_FETCH
-        return event.kind in (*CHANGES, "timeouts_moved")
-
-    part = Trace()
-    part.now = now
-    new_ids: dict[int, int] = {}
-    for ident, event in enumerate(trace):
-        if matters(event):
-            new_ids[ident] = len(part.events)
-            part.events.append(event._replace(cause=new_ids.get(event.cause, NO_CAUSE)))
-    return scene_of(part)
 
 
 def _entry(event: Event) -> Any:

@@ -4,7 +4,8 @@ import { duration } from "../../kit/view.shapes.js";
 import { deposedSentence, isRefusedForLog, nodeAt, nodesWord, nodeWord, shortageOf } from "./election.steps.js";
 import { rivalsText } from "./election.words.js";
 import { sentences } from "../replica_logs/three_logs.words.js";
-import { DOWN, listOf, lookAt, UP } from "../../kit/scene.state.js";
+import { listOf } from "../../kit/drawing.js";
+import { DOWN, lookAt, UP } from "./election.state.js";
 
 const MOST_LISTED = 10; // the list of an election with more steps has only its main rounds
 

@@ -7,7 +7,7 @@ import { textWidth } from "../../kit/drawing.js";
 import { GROUNDS } from "../../kit/glyphs.js";
 import { CENTRED } from "../../kit/view.shapes.js";
 import { nodeWord } from "./election.steps.js";
-import { idOf, lookAt, UP } from "../../kit/scene.state.js";
+import { idOf, lookAt, UP } from "./election.state.js";
 
 const COPY_US = 300_000; // a follower that has not caught up after this time is really behind
 const SHARED = 2; // records that all logs have, which are drawn before the first difference

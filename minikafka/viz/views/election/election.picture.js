@@ -5,7 +5,8 @@ import { crown, cut, DEAD, ribbon, tick, timerRing } from "../../kit/glyphs.js";
 import { between, CENTRED, duration, partOf, straightArrow } from "../../kit/view.shapes.js";
 import { drawLogs, logsTall } from "./election.logs.js";
 import { nodeWord, progressOf } from "./election.steps.js";
-import { idOf, isStanding, lookAt, rowAt, UP } from "../../kit/scene.state.js";
+import { rowAt } from "../../kit/rows.js";
+import { idOf, isStanding, lookAt, UP } from "./election.state.js";
 
 export const RADIUS = 42;
 const WIDE_FROM = 700; // a picture with room on both sides of the ring
@@ -147,10 +148,11 @@ function timerOf({ timers }, node, time) {
   const { name, life, role, since, timer, left_us } = node;
   const leftOf = (what, us) => [`${what}: `, ""].map(words => `${words}${(us / 1e6).toFixed(1)} s left`);
   if (life !== UP) return null;
-  if (role === "Follower") return { part: timer, wordings: leftOf("timer", left_us) };
+  const isKnown = timer !== undefined;
+  if (role === "Follower") return isKnown ? { part: timer, wordings: leftOf("timer", left_us) } : null;
   if (!isStanding(node) && role !== "Unattached") return null;
   const [set, due] = rowAt(timers[name], time) ?? [];
-  if (!(set >= since)) return isStanding(node) ? { part: timer, wordings: [] } : null;
+  if (!(set >= since)) return isStanding(node) && isKnown ? { part: timer, wordings: [] } : null;
   const wait = set > since ? "random backoff" : "random wait"; // a candidate that has lost sets a new timer
   const what = role === "Candidate" ? wait : "timer";
   return { part: partOf(time, set, due), wordings: leftOf(what, Math.max(0, due - time)) };

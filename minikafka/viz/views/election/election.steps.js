@@ -8,8 +8,9 @@
 import { AMONG_OTHERS, aroundHub, nodesOf } from "../../kit/view.links.js";
 import { between, partOf } from "../../kit/view.shapes.js";
 import { capital } from "../replica_logs/three_logs.words.js";
-import { DOWN, HARMS, idOf, listOf, lookAt, PAUSED, rowAt } from "../../kit/scene.state.js";
-import { indexed, inForceAt, rowAfter, rowsUpTo, UP, valueAt } from "../../kit/scene.state.js";
+import { listOf } from "../../kit/drawing.js";
+import { indexed, inForceAt, rowAfter, rowAt, rowsUpTo, valueAt } from "../../kit/rows.js";
+import { DOWN, HARMS, idOf, lookAt, PAUSED, UP } from "./election.state.js";
 
 export const SETTLED_US = 1_200_000; // after this time, a fault or a win has had its first effects
 export const TRIP_US = 20_000; // an arrow grows for this long if only one of its two times is known

@@ -56,7 +56,7 @@ class Election(ClickedView, files="election"):
     shown = ("quorum", "at_ms")
     goals = tuple(GOALS)
     quorum: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
-    """What election.js draws: a `Scene`, and the `Details` of ballots.py."""
+    """What election.js draws: the `Scene` of ballots.py."""
     at_ms = traitlets.Int(0, min=0).tag(sync=True)
     """The time, in ms, up to which the built-in scenario is shown."""
     response: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
@@ -149,13 +149,14 @@ class Election(ClickedView, files="election"):
     def _read(self, run: Run) -> dict[str, Any]:
         quorum = Quorum(run)
         span = Span(0, run.until) if self.is_built_in or run.is_whole else quorum.last_election()
-        scene, details = quorum.draw(span)
-        traits: dict[str, Any] = {"quorum": scene.to_json() | details}
+        scene = quorum.draw(span)
         if run.is_whole:
-            traits["quorum"]["last_since"] = quorum.last_election().since
+            scene["last_since"] = quorum.last_election().since
+        traits: dict[str, Any] = {"quorum": scene}
         if not self.is_built_in:
-            timeout = duration(quorum.timeout_us)
-            traits["settings"] = f"controller.quorum.fetch.timeout.ms = {timeout}"
+            if quorum.timeout_us is not None:
+                timeout = duration(quorum.timeout_us)
+                traits["settings"] = f"controller.quorum.fetch.timeout.ms = {timeout}"
             traits["note"] = " ".join(quorum.notes(span))
         return traits
 

@@ -1,7 +1,7 @@
 // The offset from which the logs of a failover differ.
 
 import { ribbon } from "../../kit/glyphs.js";
-import { valueAt } from "../../kit/scene.state.js";
+import { valueAt } from "../../kit/rows.js";
 import { drawAxis, THINNEST } from "../replica_logs/three_logs.bars.js";
 import { cellsAt, isUnknown, partingOf, stretchesAt } from "../replica_logs/three_logs.state.js";
 

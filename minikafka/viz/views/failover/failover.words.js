@@ -1,7 +1,7 @@
 // What has failed in a run of Failover, and the sentences that sum it up.
 
 import { aroundHub } from "../../kit/view.links.js";
-import { rowsUpTo, valueAt } from "../../kit/scene.state.js";
+import { rowsUpTo, valueAt } from "../../kit/rows.js";
 import { handoverAt, lastMoveOf } from "../replica_logs/three_logs.moves.js";
 import {
   cellsAt,

@@ -4,7 +4,7 @@
 // the `rows`, the `members`, or the `rings` of their timers. The change is shown in the last `share` of that way.
 // If a sentence tells this very change, `act` is its kind.
 
-import { valueAt } from "../../kit/scene.state.js";
+import { valueAt } from "../../kit/rows.js";
 import { direct, fittingSteps } from "../../kit/view.director.js";
 import { between, partOf } from "../../kit/view.shapes.js";
 import { stripesWithin } from "../offsets/offsets.logs.js";

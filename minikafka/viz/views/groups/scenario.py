@@ -25,7 +25,7 @@ from minikafka.simulator.machine import SimulatedHost
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.numeric import convert_fields
 from minikafka.viz.kit.shortened_timeouts import shortened
-from minikafka.viz.kit.tiny_adapters import TinyConsumer, noting_expulsions
+from minikafka.viz.views.groups.tiny_adapters import TinyConsumer, noting_expulsions
 
 TOPIC, GROUP = "orders", "billing"
 ORDERS = b"tea pie bun jam egg ham fig nut yam cod".split()

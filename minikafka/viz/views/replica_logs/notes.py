@@ -25,8 +25,8 @@ class SmallPrint:
         self.partition = replicas.partition
         self.focus = focus
         self.scene = scene
-        host = next(host for host in replicas.hosts if host.name in scene["logs"])
-        self.config = host.node.config
+        configs = replicas.configs
+        self.config = next((configs[name] for name in configs if name in scene["logs"]), None)
         has_died = any(fault[1] in (*DEATHS, "erased") for fault in scene["faults"])
         self.is_fast = has_died and self._of_broker("fast.failover.enable")
 
@@ -47,7 +47,8 @@ class SmallPrint:
             settings["fast.failover.enable"] = True
         if self.scene["faults"]:
             for name in self._awaited_timeouts():
-                settings[name] = self._of_broker(name)
+                if (timeout_ms := self._of_broker(name)) is not None:
+                    settings[name] = timeout_ms
             settings.update(self._shortened_timeouts())
         return f"{self.partition.name}, {settings_text(settings)}"
 
@@ -71,7 +72,7 @@ class SmallPrint:
             yield f"{records_text(unsent)} never left the producer."
 
     def _added_brokers(self) -> Iterator[str]:
-        names = {host.name for host in self.replicas.hosts}
+        names = self.replicas.servers
         moments = self.run.history.added
         if added := [name for name in moments if name in names and moments[name] in self.run.span]:
             is_one = len(added) == 1
@@ -113,5 +114,5 @@ class SmallPrint:
         return values.get(self.partition.topic) or values.get("") or self._of_broker(name)
 
     def _of_broker(self, name: str) -> Any:
-        """A setting's value in the broker's config, or None if a tiny broker lacks that setting."""
+        """A setting's value in the broker's config, or None if it is missing or unknown."""
         return getattr(self.config, name.replace(".", "_"), None)

@@ -65,10 +65,15 @@ class Replicas:
                 self.notes.add("The picture ends before the topic was deleted.")
 
     @property
-    def hosts(self) -> list[Any]:
-        """The machines of the partition's cluster."""
-        broker = min(self.partition.logs)
-        return self.run.sim.cluster_hosts(cluster_of(broker))
+    def servers(self) -> list[str]:
+        """The brokers and controllers of the partition's cluster."""
+        return self.run.servers(cluster_of(min(self.partition.logs)))
+
+    @property
+    def configs(self) -> dict[str, object]:
+        """The config of each broker that has a replica. A bare trace has none."""
+        hosts = self.run.sim.cluster_hosts()
+        return {host.name: host.node.config for host in hosts if host.name in self.partition.logs}
 
     @staticmethod
     def milestones_of(write: Write) -> Milestones:

@@ -203,7 +203,7 @@ class Excerpt:
         brokers += self.partition.assigned.at(self.run.last) if moves else []
         brokers = first_few([*brokers, *self.partition.logs], MOST_REPLICAS)
         logs = {name: self.partition.logs[name] for name in sorted(brokers)}
-        nodes = {host.name for host in self.replicas.hosts}
+        nodes = set(self.replicas.servers)
 
         deletions: list[Deletion] = []
         for log in logs.values():
@@ -212,7 +212,7 @@ class Excerpt:
         keys = {key for write in self.numbers for key in write.keys}
         counts = amounts.counts_of(self.replicas)
         network = self.run.sim.network
-        place = network._place(self.focus.producer)
+        place = self.run.account.programs.get(self.focus.producer) or self.focus.producer
         links = permutations([place, *logs], 2)
         assigned = self._rows(self.partition.assigned if moves else [])
         added = self._rows((at, name) for name, at in self.history.added.items() if name in logs)
@@ -507,10 +507,9 @@ class Excerpt:
                 lives[node] = LIFE[kind]
 
     def _racks(self) -> Iterator[tuple[str, str]]:
-        for host in self.replicas.hosts:
-            rack = getattr(host.node.config, "broker_rack", None)
-            if rack and host.name in self.partition.logs:
-                yield host.name, rack
+        for name, config in self.replicas.configs.items():
+            if rack := getattr(config, "broker_rack", None):
+                yield name, rack
 
     def _voters(self) -> Iterator[str]:
         for _, event in self.run.events_so_far("quorum_role"):

@@ -6,7 +6,7 @@
 
 import { fitting, plural, textWidth } from "../../kit/drawing.js";
 import { cross, GROUNDS } from "../../kit/glyphs.js";
-import { valueAt } from "../../kit/scene.state.js";
+import { valueAt } from "../../kit/rows.js";
 import { between, CENTRED } from "../../kit/view.shapes.js";
 import { hasReplica, JUST, lagOf, partingOf, stretchesAt } from "./three_logs.state.js";
 import { deletedOf, named } from "./three_logs.words.js";

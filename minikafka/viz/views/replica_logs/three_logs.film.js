@@ -7,7 +7,7 @@
 
 import { direct, fittingSteps, focusedRank } from "../../kit/view.director.js";
 import { between } from "../../kit/view.shapes.js";
-import { valueAt } from "../../kit/scene.state.js";
+import { valueAt } from "../../kit/rows.js";
 import { BARRIER, shareAt } from "./three_logs.messages.js";
 import { waitWords } from "./three_logs.silences.js";
 import { grouped, JUST, LONG_US, momentBefore, timeOf } from "./three_logs.state.js";

@@ -1,6 +1,6 @@
 // Reassignments: what each broker's part in them is, and their steps. moves.py describes a move.
 
-import { valueAt } from "../../kit/scene.state.js";
+import { valueAt } from "../../kit/rows.js";
 import { harmOf, isAssigned, isInSync, JUST } from "./three_logs.state.js";
 import { who } from "./three_logs.words.js";
 

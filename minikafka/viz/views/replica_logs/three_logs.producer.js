@@ -2,7 +2,7 @@
 
 import { textWidth } from "../../kit/drawing.js";
 import { GROUNDS, tag, tick } from "../../kit/glyphs.js";
-import { valueAt } from "../../kit/scene.state.js";
+import { valueAt } from "../../kit/rows.js";
 import { between, clipped, duration, shortNames } from "../../kit/view.shapes.js";
 import { isPending, JUST, LONG_US, timeOf } from "./three_logs.state.js";
 

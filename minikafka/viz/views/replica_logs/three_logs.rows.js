@@ -2,7 +2,7 @@
 
 import { fitting } from "../../kit/drawing.js";
 import { crack, cross, crown, DEAD, GROUNDS, timerRing } from "../../kit/glyphs.js";
-import { valueAt } from "../../kit/scene.state.js";
+import { valueAt } from "../../kit/rows.js";
 import { between, CENTRED, clipped, duration, recordAt, shortNames, smooth } from "../../kit/view.shapes.js";
 import { drawBar } from "./three_logs.bars.js";
 import { isCatchingUp, outsiderRoles } from "./three_logs.moves.js";

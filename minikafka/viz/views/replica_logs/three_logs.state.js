@@ -1,6 +1,6 @@
 // The state of a partition's replicas at a moment. scene.py describes the `run` that all these functions read.
 
-import { valueAt } from "../../kit/scene.state.js";
+import { valueAt } from "../../kit/rows.js";
 
 export const JUST = 0.5; // a step between two events is half a moment from each
 export const LONG_US = 1e6; // a wait of this length gets a timer

@@ -1,9 +1,9 @@
 // The words that the sentences and labels of Replication and Failover share.
 
-import { plural } from "../../kit/drawing.js";
+import { listOf, plural } from "../../kit/drawing.js";
 import { nodesOf } from "../../kit/view.links.js";
 import { clipped, duration, nameOf, sum } from "../../kit/view.shapes.js";
-import { listOf, valueAt } from "../../kit/scene.state.js";
+import { valueAt } from "../../kit/rows.js";
 import { grouped, harmOf, hasReplica, isInSync, lagOf, leaderAt, peersOf, timeOf } from "./three_logs.state.js";
 
 const WIDEST_NAME = 280; // a line on a phone

@@ -2,7 +2,7 @@
 
 import { fitting, textWidth } from "../../kit/drawing.js";
 import { callOut, pointer } from "../../kit/glyphs.js";
-import { valueAt } from "../../kit/scene.state.js";
+import { valueAt } from "../../kit/rows.js";
 import { between, clipped, smooth } from "../../kit/view.shapes.js";
 import { drawAxis } from "../replica_logs/three_logs.bars.js";
 import { leaderAt, LONG_US, timeOf } from "../replica_logs/three_logs.state.js";

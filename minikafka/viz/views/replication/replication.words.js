@@ -1,7 +1,7 @@
 // The facts about the batch that Replication follows, and the sentences that sum them up.
 
-import { plural } from "../../kit/drawing.js";
-import { listOf, valueAt } from "../../kit/scene.state.js";
+import { listOf, plural } from "../../kit/drawing.js";
+import { valueAt } from "../../kit/rows.js";
 import { isPlanned, lastMoveOf } from "../replica_logs/three_logs.moves.js";
 import {
   harmOf,
