@@ -41,10 +41,11 @@ watch
 #
 # At the top of the picture are the [controllers](glossary.ipynb#controller), which run inside the
 # same three processes. Their [term](glossary.ipynb#term) is the number of their latest election.
-# Below them are the brokers, and then each partition with its leader (the crown) and its
-# [ISR](glossary.ipynb#ISR). `e0` means [leader epoch](glossary.ipynb#leader-epoch) 0, and that
-# number grows when the leader changes. `HW` is the [high watermark](glossary.ipynb#high-watermark),
-# up to which consumers may read.
+# Below them, each broker is a column, and each partition is a row. The leader has the crown, and a
+# copy that drops out of the [ISR](glossary.ipynb#ISR) turns red. The
+# [leader epoch](glossary.ipynb#leader-epoch) starts at 0, and grows when the leader changes. The
+# number in a copy's corner is the [high watermark](glossary.ipynb#high-watermark), up to which
+# consumers may read.
 #
 # The picture is live, so it follows whatever you do below, and its slider goes back in time. To get
 # this picture for your own cluster, even an Apache Kafka one, run `minikafka watch -b ADDRESS`.

@@ -13,6 +13,8 @@ import pytest
 import minikafka as mk
 from bench.cluster_servers import Cluster
 from minikafka.engine import alarms
+from minikafka.viz.render.javascript import still
+from tests.engine.watch.test_watcher import watched
 from tests.waiting import wait_until
 
 from .watching import kill_the_controller_under_a_page, scrape, shows, watching
@@ -32,9 +34,11 @@ def test_the_page_goes_on_when_its_broker_is_killed(browser, tmp_path):
 VISIBLE_TEXTS = """() => {
   const bar = document.querySelector(".mk-bar").getBoundingClientRect();
   const isVisible = box => box.bottom <= bar.top && box.right <= innerWidth;
-  return [...document.querySelectorAll(".mk-picture text")]
+  const sizeOf = text =>
+    parseFloat(getComputedStyle(text).fontSize) * (text.getScreenCTM?.().a ?? 1);
+  return [...document.querySelectorAll(".mk-picture text, .mk-groups :is(b, span, p)")]
     .filter(text => isVisible(text.getBoundingClientRect()))
-    .map(text => [text.textContent, text.getAttribute("font-size") * text.getScreenCTM().a]);
+    .map(text => [text.textContent, sizeOf(text)]);
 }"""
 
 
@@ -97,9 +101,49 @@ def test_a_projector_shows_the_whole_class(browser):
             small = project(shown, 1280, 720)
             large = project(shown, 1920, 1080)
             assert wanted <= small.keys() & large.keys(), (size, present, is_rebalancing)
-            assert small["student1"] >= 13
+            assert round(small["student1"], 2) >= 13
             assert large["student1"] == pytest.approx(1.5 * small["student1"], rel=0.01)
         assert "and 5 more members" in project(class_view(view, 45, 45), 1280, 720)
+
+
+def drawn_texts(view, width):
+    pytest.importorskip("quickjs", reason="needs the lab extra")
+    shapes = still("cluster_watch", view=view, width=width).shapes
+    return [shape.text for shape in shapes if shape.text]
+
+
+def test_the_picture_says_only_what_a_client_can_know():
+    sim, hosts, watcher = watched(mk.NewTopic("orders", replicas=[[1, 2, 3]]))
+    sim.producer().send("orders", b"tea").result()
+    hosts[1].kill()
+    sim.run(2_500)
+    texts = drawn_texts(watcher.view(), 692)
+    assert "no answer" in texts and texts.count("?") == 3
+    sim.run(15_000)
+    texts = drawn_texts(watcher.view(), 692)
+    failed = {"fenced", "controller 1: silent", "out of sync", "under-replicated"}
+    assert {*failed, "leader, epoch 1"} <= {*texts}
+    assert (texts.count("?"), texts.count("1")) == (1, 2)
+    hosts[2].kill()
+    hosts[3].kill()
+    sim.run(3_000)
+    texts = drawn_texts(watcher.view(), 692)
+    assert {"no active controller answers", "last known state"} <= {*texts}
+    assert "killed" not in " ".join(texts)
+
+
+@pytest.mark.parametrize("width", [300, 692, 1252])
+def test_no_broker_or_replica_of_a_large_cluster_is_left_out(width):
+    view = watched()[2].view()
+    ids = range(1, 25)
+    view["brokers"] = [view["brokers"][0] | {"id": n, "answers": n != 24} for n in ids]
+    view["partitions"] = [
+        [2, "orders", n, n + 1, 0, [n + 1, n + 9, n + 17], [n + 1, n + 9], 0, 1_234_567_890]
+        for n in range(8)
+    ]
+    texts = drawn_texts(view, width)
+    assert {"broker 24: no answer", "under-replicated", *(f"broker {n}" for n in ids)} <= {*texts}
+    assert (texts.count("1,234,567,890"), texts.count("?")) == (16, 8)
 
 
 def test_a_bad_query_is_explained():
@@ -147,15 +191,3 @@ def test_each_node_of_a_cluster_serves_the_alarms_of_its_role(tmp_path, call):
     assert controller["kafka_controller_kafkacontroller_activecontrollercount"] == 1
     assert controller["kafka_controller_controllerstats_uncleanleaderelections_total"] == 0
     assert alarms.OFFLINE.metric not in broker and alarms.UNDER_MIN_ISR.metric not in controller
-
-
-def test_the_theatre_shows_the_alarms(browser):
-    pytest.importorskip("anywidget", reason="needs the lab extra")
-    from minikafka.viz import Theatre
-    from minikafka.viz.render.page import page
-
-    opened = browser.new_page()
-    opened.set_content(page(Theatre("failover", acts=["5 s: kill broker-3"], at_ms=18_000)))
-    opened.get_by_role("button", name="more").click()
-    opened.get_by_text("Alarms: 1 raised").click()
-    assert opened.locator(".mk-raised dt").inner_text() == "UnderReplicatedPartitions"

@@ -9,6 +9,7 @@ None stands for a value that is unknown at that moment.
 from __future__ import annotations
 
 import json
+import re
 import zlib
 from collections import Counter, deque
 from collections.abc import Iterable
@@ -87,7 +88,7 @@ def _brokers(seen: Observer, now: int, is_known: bool) -> list[Moment]:
     return [
         {
             "id": broker,
-            "rack": seen.listed.get(broker),
+            "rack": seen.racks.get(broker),
             "is_fenced": is_known and broker not in seen.listed,
             "answers": broker in answering,
             "leads": leads[broker],
@@ -95,6 +96,11 @@ def _brokers(seen: Observer, now: int, is_known: bool) -> list[Moment]:
         }
         for broker in sorted(seen.addresses.keys() | holds.keys())
     ]
+
+
+def _padded(name: str) -> str:
+    """A key that sorts "student2" before "student10"."""
+    return re.sub(r"\d+", lambda number: number[0].zfill(10), name)
 
 
 def _groups(seen: Observer, now: int, ends: dict[Key, int]) -> list[Moment]:
@@ -120,7 +126,7 @@ def _groups(seen: Observer, now: int, ends: dict[Key, int]) -> list[Moment]:
                 "state": group.state if name in described else None,
                 "epoch": group.group_epoch,
                 "lag": _total(lags.values()) if name in commits else None,
-                "members": sorted(members, key=lambda member: member[0]),
+                "members": sorted(members, key=lambda member: _padded(member[0])),
                 "unowned": [(*key, lags[key]) for key in sorted(lags.keys() - owned)],
             }
         )

@@ -119,7 +119,8 @@ class Observer(ClientNode):
         super().__init__(config)
         self.allow_auto_topic_creation = False
         self.addresses: dict[int, str] = {}  # of every broker that was ever listed
-        self.listed: dict[int, str | None] = {}  # the racks of the brokers that are not fenced
+        self.racks: dict[int, str | None] = {}  # likewise
+        self.listed: set[int] = set()  # the brokers that are not fenced
         self.partitions: dict[Key, Placement] = {}
         self.partitions_at = -FRESH_US
         self.min_isr: dict[str, int] = {}  # by topic
@@ -245,7 +246,8 @@ class Observer(ClientNode):
     # --- partitions ---
     def _on_metadata(self, broker: int, now: int, response: MetadataResponse) -> None:
         self.addresses |= {each.node_id: f"{each.host}:{each.port}" for each in response.brokers}
-        self.listed = {each.node_id: each.rack for each in response.brokers}
+        self.racks |= {each.node_id: each.rack for each in response.brokers}
+        self.listed = {each.node_id for each in response.brokers}
         before, self.partitions_at = self.partitions, now
         self.partitions = {
             (topic.name or "", each.partition_index): Placement(

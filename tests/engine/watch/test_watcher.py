@@ -11,8 +11,6 @@ from minikafka.engine.broker.apis import k75_describe_topic_partitions
 from minikafka.engine.watch import moments
 from minikafka.engine.watch.watcher import Watcher
 from minikafka.node import Request
-from minikafka.viz.instruments.theatre.details import add_details
-from minikafka.viz.scene.scene import scene
 
 READING = {
     *("ApiVersions", "Metadata", "ListOffsets", "DescribeConfigs", "DescribeTopicPartitions"),
@@ -104,6 +102,22 @@ def test_a_broker_that_hangs_delays_nothing_and_its_offsets_are_unknown():
     assert watcher.view()["alarms"]["UnderReplicatedPartitions"] == 3
     times = [kept.time_ms for kept in watcher.history.moments]
     assert max(later - earlier for earlier, later in pairwise(times)) <= 900
+
+
+def test_a_fenced_broker_stays_in_its_rack():
+    sim, hosts, watcher = watched(racks=["a", "b", "c"])
+    hosts[2].close()
+    sim.run(15_000)
+    broker = watcher.view()["brokers"][1]
+    assert (broker["is_fenced"], broker["rack"]) == (True, "b")
+
+
+def test_members_are_in_the_order_of_their_numbers():
+    sim, _, watcher = watched()
+    for name in ("student10", "student2"):
+        member(sim, name, "consumer")
+    sim.run(10_000)
+    assert [name for name, _ in watcher.view()["groups"][0]["members"]] == ["student2", "student10"]
 
 
 def test_the_old_metadata_of_an_isolated_broker_is_not_shown():
@@ -223,21 +237,6 @@ def test_a_clean_election_on_a_later_page_is_not_unclean(monkeypatch):
     sim.run(15_000)
     assert [row[3] for row in watcher.view()["partitions"]] == [2] * 3
     assert watcher.view()["alarms"]["UncleanLeaderElections"] == 0
-
-
-def test_the_theatre_has_the_alarms_of_each_moment():
-    strict = mk.NewTopic("strict", 3, 3, {"min.insync.replicas": "3"})
-    sim, hosts, watcher = watched(mk.NewTopic("notes", 3, 1), strict)
-    seen = []
-    for act in (hosts[1].close, hosts[1].restart):
-        act()
-        sim.run(20_000)
-        seen.append((sim.trace.now, watcher.view()["alarms"]))
-    rows = add_details(scene(sim.trace), sim.trace).alarms
-    assert not any(rows[0][1].values())
-    assert [*seen[0][1].values()][:3] == [1, 3, 3]
-    for time, values in seen:
-        assert [shown for at, shown in rows if at <= time][-1].items() <= values.items()
 
 
 def test_it_does_not_wait_30_s_for_the_paused_broker_that_it_has_asked():

@@ -2,8 +2,6 @@
 //
 //     query { at_ms, text, rows } ─► the kernel, or the server at `source` ─► view ─► picture
 
-import { alarmRows, isRaised } from "../alarms.js";
-import { describeWatch, drawWatch, orUnknown } from "./cluster_watch.picture.js";
 import {
   actOn,
   button,
@@ -18,8 +16,12 @@ import {
   Picture,
   sizeTo,
   SVG,
+  thousands,
 } from "../../kit/drawing.js";
 import { renderer } from "../../kit/frame.js";
+import { GroupList } from "./cluster_watch.groups.js";
+import { pictureOfView } from "./cluster_watch.snapshot.js";
+import { alarmSentence, describeGroup, describeWatch, isRaised } from "./cluster_watch.words.js";
 
 const POLL_MS = 200;
 const FETCH_LIMIT_MS = 3000;
@@ -31,9 +33,19 @@ const SCREEN_TALL = 720;
 const AROUND_TALL = 210; // the title, the alarms, the play bar and the keys
 
 export function still({ view, width }) {
-  const { height, shapes } = drawWatch(view, width);
+  const { height, shapes } = pictureOfView(view, width, view.groups.map(describeGroup));
   return { width, height, shapes: flat(shapes), anchors: {}, label: describeWatch({ view }) };
 }
+
+const alarmRows = ({ alarms, meanings }) =>
+  Object.entries(alarms).map(([name, value]) =>
+    element(
+      "div",
+      { class: isRaised(name, value) ? "mk-raised" : null, title: meanings[name] },
+      element("dt", {}, name),
+      element("dd", {}, value === null ? "?" : thousands(value)),
+    ),
+  );
 
 class ClusterWatch {
   constructor(model, el) {
@@ -42,6 +54,8 @@ class ClusterWatch {
     this.svg = document.createElementNS(SVG, "svg");
     this.svg.setAttribute("role", "img");
     this.figure = element("figure", { class: "mk-picture" }, this.svg);
+    this.groups = new GroupList();
+    const halves = element("div", { class: "mk-halves" }, this.figure, this.groups.node);
     this.alarms = element("dl", { class: "mk-alarms mk-extra" });
     this.now = element("p", { class: "mk-now mk-until-more" });
     this.notice = element(
@@ -63,7 +77,7 @@ class ClusterWatch {
       keys,
       this.notice,
       this.alarms,
-      element("div", { class: "mk-column" }, this.figure, this.makeBar(), this.now),
+      element("div", { class: "mk-column" }, halves, this.makeBar(), this.now),
     );
     this.root.addEventListener("keydown", event => this.onKey(event));
     this.root.classList.toggle("mk-whole-page", Boolean(model.get("source")));
@@ -155,36 +169,40 @@ class ClusterWatch {
     }
   }
 
-  widthAt(size) {
-    return Math.floor(this.figure.clientWidth / size) - 28;
+  // Lays out the picture and the groups at this size. Returns the picture, unless the widget is hidden.
+  layOut(view, size, fillsWindow) {
+    const isBeside = this.groups.node.offsetLeft > this.figure.offsetLeft;
+    this.groups.fitInto(fillsWindow && isBeside ? window.innerHeight - AROUND_TALL * size : 0);
+    const width = Math.floor(this.figure.clientWidth / size) - 28;
+    return width > 0 && pictureOfView(view, width);
   }
 
   // Enlarge everything with the window, but not so much that the reader has to scroll.
   sizeInWindow(view) {
-    const largest = Math.max(1, Math.min(window.innerWidth / SCREEN_WIDE, window.innerHeight / SCREEN_TALL));
-    const { height } = drawWatch(view, this.widthAt(largest), window.innerHeight / largest - AROUND_TALL);
-    return Math.max(1, Math.min(largest, window.innerHeight / (height + AROUND_TALL)));
+    const largest = Math.min(window.innerWidth / SCREEN_WIDE, window.innerHeight / SCREEN_TALL);
+    if (largest <= 1) return 1;
+    this.root.style.setProperty("--mk-k", largest);
+    const { height = 0 } = this.layOut(view, largest, true);
+    const tallest = Math.max(height, this.groups.node.offsetHeight / largest);
+    return Math.max(1, Math.min(largest, window.innerHeight / (tallest + AROUND_TALL)));
   }
 
   draw() {
     const view = this.model.get("view");
     if (!view) return;
+    this.groups.show(view);
     const fillsWindow = this.root.matches(".mk-whole-page, :fullscreen");
     this.root.style.setProperty("--mk-k", fillsWindow ? this.sizeInWindow(view) : "");
     const size = enlarged(this.root);
-    const width = this.widthAt(size);
-    if (width <= 0) return;
-    const picture = drawWatch(view, width, fillsWindow ? window.innerHeight / size - AROUND_TALL : 0);
+    const picture = this.layOut(view, size, fillsWindow);
+    if (!picture) return;
     patch(this.svg, picture.shapes);
-    sizeTo(this.svg, width, picture.height, size);
+    sizeTo(this.svg, picture.width, picture.height, size);
     this.svg.setAttribute("aria-label", describeWatch({ view }));
     const values = JSON.stringify(view.alarms);
-    if (values !== this.values) this.alarms.replaceChildren(...alarmRows(view.alarms, view.meanings));
+    if (values !== this.values) this.alarms.replaceChildren(...alarmRows(view));
     this.values = values;
-    const raised = Object.entries(view.alarms)
-      .filter(each => isRaised(...each))
-      .map(([name, value]) => `${name} is ${orUnknown(value)}`);
-    this.now.textContent = raised.length ? `Alarm: ${raised.join(", ")}.` : "No alarm is raised.";
+    this.now.textContent = alarmSentence(view);
     this.drawBar(view);
   }
 

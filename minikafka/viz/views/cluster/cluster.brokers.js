@@ -17,7 +17,7 @@ const FAULT_WORDS = { crashed: ["power failed", "crashed"], "partly cut off": ["
 export const isDead = broker => ["killed", "crashed", "stopped"].includes(broker?.fault);
 // To stop a broker that has given up its replicas is the way to retire it.
 const hasFailed = ({ fault, replicas }) => (fault === "stopped" ? replicas > 0 : !["", "stopping"].includes(fault));
-export const isAway = broker => isDead(broker) || ["paused", "starting"].includes(broker?.fault);
+export const isAway = broker => isDead(broker) || ["paused", "starting", "fenced", "no answer"].includes(broker?.fault);
 export const isCut = ({ cuts }, a, b) => cuts.some(link => link.includes(a) && link.includes(b));
 
 // An outline that closes in on something whose state has just changed.
@@ -101,7 +101,8 @@ function drawLog(p, row, replica, box, { xOf, hasNumber, hasCells }) {
     else if (from < to) draw(xOf(from), Math.max(2, xOf(to) - xOf(from)));
   }
   if (replica.deleting) cross(p, xOf(end), y + CELL.tall / 2, 5);
-  if (hasNumber) p.text(box.x + box.wide - PAD + 1, y + 10, thousands(end), "ink-2", 11, { text_anchor: "end" });
+  const number = end === null ? "?" : thousands(end);
+  if (hasNumber) p.text(box.x + box.wide - PAD + 1, y + 10, number, "ink-2", 11, { text_anchor: "end" });
 }
 
 // What is wrong with a replica, in several lengths, or nothing.
@@ -119,9 +120,11 @@ function roleOf(row, broker, replica) {
   return null;
 }
 
-// All boxes of a row have both its name and their role, or none has.
+// All boxes of a row have both its name and their role, or none has. A watched row has its name elsewhere.
 function plainWords(layout, row, isLeader, wide, room) {
   const role = isLeader ? "leader" : "follower";
+  if ("epoch" in row)
+    return isLeader && row.epoch >= 0 ? [`leader, epoch ${row.epoch}`, `leader, e${row.epoch}`, role] : [role];
   const short = layout.isNarrow || layout.topicWide ? role : row.label(room);
   return fitting([`${row.name} follower`], wide - PAD - 8, 11) ? [`${row.name} ${role}`, short] : [short];
 }
@@ -175,10 +178,10 @@ export function drawArrow(p, points, stroke, isBroken, stroke_width = 1.6) {
   arrowHead(p, ...points.at(-2), ...points.at(-1), stroke, 4.5);
 }
 
-// An arrow from the leader to each follower, if both run.
+// An arrow from the leader to each follower, if both run and the follower's log is known.
 export function drawCopying(p, layout, row, snapshot) {
   for (const [broker, replica] of Object.entries(layout.hasCopyArrows ? row.replicas : {})) {
-    const way = broker !== row.leader && replica.size === 1 && layout.copyWay(row, broker);
+    const way = broker !== row.leader && replica.size === 1 && replica.end !== null && layout.copyWay(row, broker);
     if (!way || [broker, row.leader].some(name => isAway(snapshot.brokers[name]))) continue;
     const hasCut = isCut(snapshot, broker, row.leader);
     const [[x0], [x1, y]] = way.slice(-2);

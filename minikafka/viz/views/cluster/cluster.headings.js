@@ -1,6 +1,6 @@
 // The words around the picture of Cluster: the racks, the topic's column, the group's frame, and the legend.
 
-import { fitting, textWidth } from "../../kit/drawing.js";
+import { fitting, shortened, textWidth } from "../../kit/drawing.js";
 import { batchBox, crown, GROUNDS } from "../../kit/glyphs.js";
 import { clipped, straightArrow } from "../../kit/view.shapes.js";
 import { readersLeft } from "./cluster.clients.js";
@@ -31,22 +31,41 @@ export function drawRacks(p, { layout, snapshot: { brokers }, film: { racks } })
 }
 
 // A band joins the replicas of each partition. If there is room, it begins in a column for the topic.
-export function drawPartitions(p, { layout, rows, film: { topics } }) {
+export function drawPartitions(p, { layout, rows, film: { topics, isWatched } }) {
   const { left, right, topicWide } = layout;
   const names = labelsOf(topics, topicWide - 8, 11);
   for (const row of rows) {
     const y = layout.topOf(row.index);
     p.rect(left + 3, y + 2, right - left - 6, layout.tall - 4, { rx: 6, fill: "cell", opacity: 0.55 });
-    if (!topicWide) continue;
+    if (!topicWide || isWatched) continue;
     if (topics.length > 1) p.text(left + 6, y + 15, names[topics.indexOf(row.topic)], "ink-2", 11);
     const words = fitting([`partition ${row.number}`, row.number], topicWide - 6, 11);
     p.text(left + 6, y + (topics.length > 1 ? 29 : 23), words, "ink", 11);
   }
-  if (!topicWide || !rows.length) return;
+  if (!topicWide || isWatched || !rows.length) return;
   const [top, end] = [layout.topOf(0) - 2, layout.bottom - 10]; // a bracket, because a box would look like a broker
   p.path(["M", left + 7, top, "H", left, "V", end, "H", left + 7], { stroke: "ink-2", stroke_width: 1.5 });
   p.text(left + 6, 18, topics.length > 1 ? "topics" : "topic", "ink-2", 11);
   if (topics.length === 1) p.text(left + 6, 34, labelOf(topics[0], topicWide - 9, 13, true), "ink", 13, { bold: 1 });
+}
+
+// The name and the alarm of each watched row stand in the topic's column, or else above the row.
+export function drawRowNames(p, { layout, rows }) {
+  for (const { index, name, alarm } of rows) {
+    const y = layout.topOf(index);
+    if (layout.isNarrow) {
+      const alarmWide = alarm ? textWidth(alarm, 11, true) + 8 : 0;
+      const words = shortened(name, p.width - alarmWide - 10, 12, true);
+      const wide = textWidth(words, 12, true) + 8;
+      p.rect(0, y - 17, wide + alarmWide, 15, { rx: 4, fill: alarm ? "lost-soft" : "cell" });
+      p.text(4, y - 5, words, "ink", 12, { bold: 1 });
+      p.text(wide + 4, y - 5, alarm, "lost-text", 11, { bold: 1 });
+    } else {
+      const words = shortened(name, layout.topicWide - 10, 12, true);
+      p.text(layout.left + 8, y + (alarm ? 16 : 23), words, "ink", 12, { bold: 1 });
+      p.text(layout.left + 8, y + 30, alarm, "lost-text", 11, { bold: 1 });
+    }
+  }
 }
 
 // A frame holds the readers. The members without a partition stand at its bottom, at the height `y`.

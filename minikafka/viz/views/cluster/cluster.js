@@ -1,12 +1,15 @@
 // The view of a whole cluster: a column is a broker, a row is a partition, and a client's arrow goes to the broker
 // that it uses.
+//
+// `ClusterWatch` draws a real cluster with a film that `isWatched`. Such a film has no clients. Its logs end at the high
+// watermark, or at null if that is unknown, and each row has its leader's `epoch` and its `alarm`.
 
 import { button, Picture } from "../../kit/drawing.js";
 import { moduleOf, View } from "../../kit/view.js";
 import { drawBroker, drawCopying, drawReplicas } from "./cluster.brokers.js";
 import { drawProducers, drawReaders, drawRecords } from "./cluster.clients.js";
 import { filmOfScenes, rowAt } from "./cluster.film.js";
-import { drawControllers, drawGroup, drawLegend, drawPartitions, drawRacks } from "./cluster.headings.js";
+import { drawControllers, drawGroup, drawLegend, drawPartitions, drawRacks, drawRowNames } from "./cluster.headings.js";
 import { Layout } from "./cluster.layout.js";
 import { labelsOf } from "./cluster.names.js";
 
@@ -46,6 +49,11 @@ export function pictureOf({ is_built_in }, width, moment, film) {
   for (const row of frame.rows) {
     p.group(() => drawCopying(p, layout, row, snapshot));
     p.group(() => drawReplicas(p, layout, row, film.reach, snapshot));
+  }
+  if (film.isWatched) {
+    drawRowNames(p, frame);
+    p.height = layout.bottom + 6;
+    return p;
   }
   p.group(() => drawProducers(p, frame));
   p.group(() => drawReaders(p, frame));

@@ -1,7 +1,7 @@
 // Where Cluster draws its columns and rows. A narrow picture has no margins for the clients, and writes their names
 // beside the arrows instead.
 
-import { textWidth } from "../../kit/drawing.js";
+import { textWidth, thousands } from "../../kit/drawing.js";
 import { between, smooth } from "../../kit/view.shapes.js";
 
 const NARROW = { least: 560, margins: 210, column: 76 };
@@ -15,6 +15,10 @@ const HEAD = 42; // a broker's name and state
 const BOX = { tall: 38, inset: 7, narrowInset: 2 };
 const PITCH = { roomy: 68, tight: 60, narrow: 88 };
 const ROOMY_ROWS = 4;
+const WATCHED = { pitch: 46, narrowPitch: 68, name: 116, widestName: 280, column: 86, besideNumber: 60 };
+
+// The least width of a watched broker, in which a replica still shows a high watermark of `reach`.
+export const watchedColumn = reach => Math.max(WATCHED.column, textWidth(thousands(reach), 11) + WATCHED.besideNumber);
 
 // The brokers of a rack stand side by side.
 function columnsOf({ brokers }, left, right, gap) {
@@ -35,9 +39,17 @@ function topicWideOf(topics, spare) {
   return topics.length && spare >= TOPIC.wide ? Math.min(wanted, TOPIC.widest, spare) : 0;
 }
 
-function pitchOf(isNarrow, rows) {
+// A watched row has its whole name in the topic's column. If there is no room for that column, the picture is narrow.
+function nameWideOf({ names, brokers, reach }, width) {
+  const spare = width - brokers * Math.max(TOPIC.column, watchedColumn(reach));
+  const wanted = Math.max(WATCHED.name, ...names.map(name => textWidth(name, 12, true) + 12));
+  return spare >= WATCHED.name ? Math.min(wanted, WATCHED.widestName, spare) : 0;
+}
+
+function pitchOf(isNarrow, { names, isWatched }) {
+  if (isWatched) return isNarrow ? WATCHED.narrowPitch : WATCHED.pitch;
   if (isNarrow) return PITCH.narrow;
-  return rows > ROOMY_ROWS ? PITCH.tight : PITCH.roomy;
+  return names.length > ROOMY_ROWS ? PITCH.tight : PITCH.roomy;
 }
 
 export class Layout {
@@ -53,10 +65,14 @@ export class Layout {
     this.right = width - marginOf(readers, MARGIN.readers, film.brokers);
     const room = this.right - this.left;
     this.topicWide = this.isNarrow ? 0 : topicWideOf(film.topics, room - TOPIC.column * film.brokers);
+    if (film.isWatched) {
+      this.topicWide = nameWideOf(film, room);
+      this.isNarrow = !this.topicWide;
+    }
     this.top = film.racks.length ? RACK : 0;
     this.hasCopyArrows = room >= NARROW.column * film.brokers;
     this.inset = this.hasCopyArrows ? BOX.inset : BOX.narrowInset;
-    this.pitch = pitchOf(this.isNarrow, film.names.length);
+    this.pitch = pitchOf(this.isNarrow, film);
     this.bottom = this.top + HEAD + this.pitch * Math.max(1, film.names.length) + 4;
     this.part = part;
     this.eased = smooth(part);
