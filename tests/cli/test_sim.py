@@ -21,8 +21,3 @@ def test_the_scenarios_are_listed_as_json(call):
     rows = [json.loads(line) for line in call("sim", "--list", "--json").output.splitlines()]
     assert [row["scenario"] for row in rows] == call("sim", "--list").output.split()
     assert all(row["description"] for row in rows)
-
-
-def test_a_moment_has_no_json_form(call):
-    done = call("sim", "--at", "failover.7.5000", "--json")
-    assert done.code == 2 and "use --trace" in done.errors

@@ -28,7 +28,6 @@ BY_NAME = {
     "engine/broker/broker.py": "the handlers in apis/",
     "connect/plugins.py": "the connectors",
     "cli/main.py": "the commands",
-    "viz/token_imports.py": "the story that --story names",
     "lab/course/build_kafka/lessons.py": "the stories",
     "lab/course/build_kafka/diagnosis.py": "the file of tiny/ that has a function",
     "lab/course/helpers/optional_packages.py": "another package",
@@ -40,6 +39,15 @@ BY_NAME = {
 }
 """The files that import modules by name, and what they load. The layers and circles leave these
 imports out, although a handler, a message or a command imports the file that loads it."""
+
+SHARED_BY_VIEWS = "kit", "views.view", "views.replica_logs"
+BESIDES = {
+    "views.batching": ["workload"],
+    "views.fetching": ["workload"],
+    "views.groups": ["views.offsets"],
+    "views.overview": ["views.offsets", "notebook", "__init__"],
+}
+"""The other parts of viz/ that a view imports. A new view needs none."""
 
 
 def name_of(path):
@@ -91,6 +99,23 @@ def test_no_view_needs_an_instrument_or_a_comparison(imports):
     while new := {other for name in reached for other in imports[name]} - reached:
         reached |= new
     assert not [name for name in reached if re.match(r".*viz\.(instruments|comparisons)", name)]
+
+
+@pytest.mark.slow
+def test_a_view_takes_shared_code_only_from_the_kit(imports):
+    def part_of(name):
+        """Such as "kit" or "views.groups", or None outside viz/."""
+        found = re.match(r"minikafka\.viz\b\.?((?:views\.)?\w*)", name)
+        return found and (found[1] or "__init__")
+
+    found = {
+        (view, part)
+        for name, others in imports.items()
+        if (view := part_of(name)) and view.startswith("views.") and view != "views.view"
+        for part in map(part_of, others)
+        if part not in (None, view, *SHARED_BY_VIEWS)
+    }
+    assert found == {(view, part) for view, parts in BESIDES.items() for part in parts}
 
 
 def test_only_the_listed_files_import_by_name():

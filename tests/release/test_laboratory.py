@@ -11,7 +11,7 @@ import psutil
 import pytest
 
 from minikafka.lab import museum, search, sweep
-from minikafka.viz.replay import failover
+from minikafka.viz.theatre.stories import failover
 
 SEARCHABLE = [exhibit for exhibit in museum.EXHIBITS.values() if exhibit.acts]
 CELL = """

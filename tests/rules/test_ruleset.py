@@ -13,7 +13,7 @@ import pytest
 import minikafka as mk
 from minikafka import rules
 from minikafka.ruleset import NAMES, RuleSet
-from minikafka.viz.replay import failover
+from minikafka.viz.theatre.stories import failover
 
 from .shop import alone, read
 

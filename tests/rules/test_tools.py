@@ -12,9 +12,6 @@ import minikafka as mk
 from minikafka.lab import search
 from minikafka.ruleset import NAMES, RuleError, RuleSet
 from minikafka.simulator.replay.fault_phrases import Act
-from minikafka.simulator.replay.stories import play
-from minikafka.viz.instruments.theatre.forks import Forks
-from minikafka.viz.replay import replay, scene_of, then_runs
 from minikafka.viz.twins import twins
 from tests.chaos.chaos import Chaos
 from tests.chaos.schedules import DEFAULT_SWARM_SEEDS, invent_swarm
@@ -30,16 +27,12 @@ def eager(high_watermark, log_end_offset, *others):
 EAGER = {"high_watermark": eager}
 
 
-@then_runs(6_000)
 def shop(sim):
     sim.cluster(brokers=3, broker_session_timeout_ms=1_000, broker_heartbeat_interval_ms=300)
     sim.admin().create_topics([mk.NewTopic("orders", partitions=3, replication_factor=3)])
     producer = sim.producer()
     sim.arrivals(0.03, lambda: producer.send("orders", b"tea", partition=sim.now % 3))
-
-
-def events(sim):
-    return [event[:4] for event in sim.trace]
+    sim.run(8_000)
 
 
 @pytest.fixture
@@ -51,55 +44,41 @@ def viz():
 
 
 @pytest.mark.slow
-def test_a_theatre_keeps_its_rules_in_forks_and_says_that_its_token_needs_them(viz):
-    theatre = viz.Theatre(shop, acts=ACTS, rules=EAGER)
+def test_a_theatre_keeps_its_rules_after_an_act_and_in_its_copied_line(viz):
+    theatre = viz.Theatre(shop, rules=EAGER)
+    theatre.play(ACTS)
     assert theatre.price.lost > 0
-    assert "its token needs your rules: high_watermark" in repr(theatre)
-    assert "eager" not in theatre.token
-    assert events(replay(theatre.token, shop, rules=EAGER)) == events(theatre.sim)
-    assert scene_of(replay(theatre.token, shop)).price.lost == 0
+    assert "rules={'high_watermark': eager}" in repr(theatre)
 
 
-def test_a_checkpoint_shares_the_rules():
-    """This rule uses a global name, which would prevent the checkpoint if it had to be copied."""
-    rules = {"high_watermark": lambda *given: EAGER["high_watermark"](*given)}
-    forks = Forks(shop, 7, rules)
-    forks.play(())
-    late = (Act(6_000, "kill", 1),)
-    assert forks.checkpoints[()][0].time < 6_000_000
-    assert events(forks.play(late)) == events(play(shop, 7, late, rules=rules))
-
-
-@pytest.mark.slow
-def test_a_theatre_of_a_simulator_has_its_rules(viz):
-    sim = mk.Simulator(7, rules=EAGER)
-    shop(sim)
-    theatre = viz.Theatre(sim, acts=ACTS)
-    assert theatre.price.lost > 0 and theatre.replaced_rules == ["high_watermark"]
+def test_a_finished_run_cannot_get_other_rules(viz):
+    sim = mk.Simulator(7)
     for finished in sim, sim.trace:
         with pytest.raises(TypeError, match="rules"):
             viz.Theatre(finished, rules=EAGER)
 
 
-def test_a_fork_of_a_recorded_program_does_not_hide_a_rule_error():
+def test_a_theatre_does_not_hide_a_rule_error_that_an_act_causes(viz):
     def fails_when_gone(timeout_ms, is_gone):
         return -1 if is_gone else timeout_ms
 
-    sim = mk.Simulator(7, rules={"max_silence_ms": fails_when_gone})
-    sim.cluster(brokers=3, fast_failover_enable=True)
-    sim.run_until(None, 2_000)
+    def story(sim):
+        sim.cluster(brokers=3, fast_failover_enable=True)
+        sim.run(2_000)
+
+    theatre = viz.Theatre(story, rules={"max_silence_ms": fails_when_gone})
     with pytest.raises(RuleError, match="max_silence_ms"):
-        Forks(sim, 7).play((Act(sim.now // 1_000 - 1_500, "kill", 1),))
+        theatre.act(Act(theatre.sim.now // 1_000 - 1_500, "kill", 1))
 
 
 @pytest.mark.release
 def test_each_side_may_have_its_own_rules(viz):
     both = viz.TwoTheatres(shop, {}, {}, acts=ACTS, rules=(None, EAGER))
-    assert both.names == ["the default", "high_watermark = eager"]
+    assert both.names == ["A (the default)", "B (high_watermark = eager)"]
     assert [price.lost > 0 for price in both.prices] == [False, True]
-    assert "its token needs your rules" in repr(both)
+    assert "rules=({}, {'high_watermark': eager})" in both.call
     many = twins(shop, {}, {}, seeds=[7], acts=ACTS, rules=(None, EAGER))
-    assert (*many.a.runs, *many.b.runs) == both.prices
+    assert many.a.lost == [0] and many.b.lost[0] > 0
     same = twins(shop, {}, {}, seeds=[7], acts=ACTS, rules=EAGER)
     assert same.a.runs == same.b.runs == many.b.runs
 

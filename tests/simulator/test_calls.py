@@ -4,7 +4,6 @@ import pytest
 
 import minikafka as mk
 from minikafka import tiny
-from minikafka.simulator.replay.checkpoint import Checkpoint
 
 
 def calls(sim, kind, *names):
@@ -107,19 +106,6 @@ def test_settings_have_no_secrets(sim):
         client(sasl_jaas_config=jaas, **login)
     assert len(calls(sim, "configure", "client_id")) == 2
     assert "hunter2" not in repr(sim.trace.calls) and "ssl_" not in repr(sim.trace.calls)
-
-
-def test_each_copy_of_a_checkpoint_has_its_own_calls(sim):
-    sim._recording.stop("a checkpoint does not hold it")
-    producer = sim.producer()
-    producer.send("t", b"before")
-    checkpoint = Checkpoint((sim, producer), sim.trace)
-    producer.send("t", b"after")
-    for value in b"first", b"second":
-        copy, its_producer = checkpoint.restore()
-        its_producer.send("t", value)
-        assert calls(copy, "send", "value") == [(b"before",), (value,)]
-    assert calls(sim, "send", "value") == [(b"before",), (b"after",)]
 
 
 def test_the_calls_are_plain_tuples_that_two_equal_runs_share():

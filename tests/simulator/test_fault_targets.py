@@ -6,7 +6,6 @@ import pytest
 
 import minikafka as mk
 from minikafka import lab, tiny
-from minikafka.simulator.replay.fault_phrases import parse_acts
 from minikafka.trace import to_json
 
 pytestmark = pytest.mark.filterwarnings("error")
@@ -235,31 +234,6 @@ def test_a_search_reports_a_story_that_ends_for_lack_of_a_controller():
 
     found = lab.search(story, seeds=10, workers=1)
     assert found.acts and "The rest of the story did not run" in found.harm.details
-
-
-@pytest.mark.slow
-@every_kafka
-def test_the_theatre_can_fork_such_a_run(kafka):
-    from minikafka.viz.instruments.theatre.forks import Forks
-
-    sim = shop(kafka)
-    sim.hardware = mk.Hardware(request_us=500)
-    sim.call_later(700, sim.consumer().host.kill)
-    producer = sim.producer()
-    producer.send("orders", b"tea").result()
-    sim.arrivals(0.01, lambda: producer.send("orders", b"tea"))
-    sim.network.set_link(producer, sim.leader_of("orders", 1), mk.Link(latency_us=9_000))
-    sim.call_later(500, lambda: sim.isolate(sim.leader_of("orders")))
-    sim.call_later(600, sim.active_controller().pause)
-    sim.cut(sim.process(idle), sim.leader_of("orders"))
-    sim.isolate(producer.host)
-    sim.run(1_000)
-    sim.heal(producer)
-    sim.leader_of("orders", 2).kill()
-    sim.run(1_000)
-    acts = parse_acts([f"{sim.now // 1_000 - 1_800} ms: power off broker-1"])
-    fork = Forks(sim, sim.seed).play(acts)
-    assert fork.trace.of("crashed") and fork.network._held.keys() == sim.network._held.keys()
 
 
 @pytest.mark.real_time

@@ -172,23 +172,9 @@ def test_an_act_isolates_a_broker_from_a_later_one_too_until_its_repair():
 
 
 @pytest.mark.slow
-def test_a_fork_adds_the_broker_again_and_repeats_the_calls_to_it():
-    sim = mk.Simulator(seed=7)
-    scaling_out(sim, fast_failover_enable=True).pause()
-    sim.run(100)
-    theatre = Theatre(sim)
-    theatre.play(["500 ms: kill broker-1", "700 ms: repair broker-1"])
-    fork = theatre.sim
-    assert fork is not sim and fork.trace.of("killed")
-    assert fork.leader_of("orders").name in ("broker-2", "broker-4")
-    assert [event.node for event in fork.trace.of("paused")] == ["broker-4"]
-
-
-@pytest.mark.slow
-def test_the_theatre_keeps_a_place_for_a_broker_that_is_not_added_yet():
+def test_the_theatre_does_not_call_a_broker_down_before_it_is_added():
     before, after = (Theatre(scaling_out, at_ms=ms).svg() for ms in (1_000, 4_000))
-    assert "broker 4, not added yet" in before and "down" not in before
-    assert "not added" not in after
+    assert "down" not in before and "broker 4" in after
 
 
 @pytest.mark.real_time

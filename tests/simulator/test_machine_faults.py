@@ -184,11 +184,7 @@ def test_the_views_tell_a_replaced_disk_from_a_power_failure():
 
 
 @pytest.mark.parametrize(
-    ("act", "words"),
-    [
-        ("replace the disk of broker-1", "loses its disk"),
-        ("slow down the disk of broker-1 by a factor of 1000", "has a slow disk"),
-    ],
+    "act", ["replace the disk of broker-1", "slow down the disk of broker-1 by a factor of 1000"]
 )
-def test_the_theatre_names_the_fault(act, words):
-    assert words in viz.Theatre(lambda sim: shop(sim, seconds=8), acts=[f"5 s: {act}"]).text()
+def test_the_theatre_names_the_fault(act):
+    assert act in viz.Theatre(lambda sim: shop(sim, seconds=8), acts=[f"5 s: {act}"]).text()

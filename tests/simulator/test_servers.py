@@ -9,7 +9,6 @@ from minikafka import tiny
 from minikafka.lab import verify
 from minikafka.node import Request, Response
 from minikafka.tiny.tasks import Tasks
-from minikafka.viz.replay import scene_of
 from minikafka.wire import schema, types
 from minikafka.wire.messages import REQUESTS
 
@@ -112,19 +111,10 @@ def test_the_theatre_draws_and_breaks_it():
     from minikafka.viz import Theatre
 
     theatre = Theatre(shop, acts=["3 s: kill broker-1"])
-    scene = scene_of(theatre.sim)
-    assert scene.brokers == sorted(scene.quorum) == ["broker-1", "broker-2", "broker-3"]
-    assert "broker-2 leads orders-0 in epoch 1" in [text for _, _, text in scene.beats]
+    drawn = theatre.svg()
+    assert all(f"broker {number}" in drawn for number in (1, 2, 3))
+    assert theatre.sim.trace.of("leads")[-1].node == "broker-2"
     assert 1.5 < theatre.price.leaderless_s < 6 and theatre.price.acknowledged > 30
-
-
-@pytest.mark.slow
-def test_a_recorded_simulation_forks():
-    pytest.importorskip("anywidget", reason="needs the lab extra")
-    from minikafka.viz import Theatre
-
-    shop(sim := mk.Simulator(seed=7))
-    assert Theatre(sim, acts=["3 s: kill broker-1"]).price.leaderless_s > 1.5
 
 
 @pytest.mark.slow

@@ -12,7 +12,7 @@ from minikafka.engine.client.node import ClientNode
 from minikafka.lab.museum import EXHIBITS
 from minikafka.simulator.machine import SimulatedHost
 from minikafka.viz.kit.shortened_timeouts import SHORTENED
-from minikafka.viz.replay import STORIES
+from minikafka.viz.theatre.stories import STORIES
 from tests.viz.views.test_view import VIEWS
 
 PICTURES = {each.__name__: each for each in (*VIEWS, viz.GroupView)}
@@ -52,7 +52,10 @@ def test_the_picture_names_each_timeout_that_a_node_has_shortened(name, monkeypa
     if name in ("Groups", "GroupView"):  # they call it session.timeout.ms for both protocols
         found = {each for each in found if not each[0].startswith("group.consumer.")}
     still = " ".join(re.findall(r">([^<]*)</text>", picture.svg()))
-    for words in picture.settings, still:
+    live = picture.settings
+    if isinstance(picture, viz.Theatre | viz.TwoTheatres):  # each of its views has its own line
+        live = picture.runs["sides"][0]["views"]["brokers"]["settings"]
+    for words in live, still:
         assert (SHORTENED in words) == bool(found)
         for config, value, usual in found:
             if config == "fetch.max.wait.ms":  # a slider sets it

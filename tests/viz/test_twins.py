@@ -7,7 +7,7 @@ import pytest
 from minikafka.engine.admin import NewTopic
 from minikafka.lab.experiments.sweep.rows import Rows
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.scene.scene import Price
+from minikafka.viz.kit.price import Price
 from minikafka.viz.twins import Twin, Twins, twins
 from tests.networks import DISTANT
 

@@ -30,9 +30,11 @@ from minikafka.simulator.listening.listener import Listener
 from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.network import Network
 from minikafka.simulator.programs.process import Process
+from minikafka.simulator.replay.stories import play
 from minikafka.streams.dsl import GroupedStream, GroupedTable
 from minikafka.streams.processor import KeyValueStore, ReadOnlyStore
 from minikafka.support.loggers import EVENTS
+from minikafka.viz.theatre.stories import failover
 
 PACKAGE = Path(minikafka.__file__).parent
 MODULES = [
@@ -227,7 +229,7 @@ def events() -> str:
     places, fields = recorders()
     examples: dict[str, dict[str, Any]] = {}
     runs = [scenarios.run(name, 7).trace for name in scenarios.SCENARIOS]
-    for run in [replay("failover.5.12000.5000k3").trace, *runs]:
+    for run in [play(failover, 5, ["5 s: kill broker-3"], at_ms=12_000).trace, *runs]:
         for ident, event in enumerate(run or ()):
             if event.kind not in examples:
                 examples[event.kind] = trace.to_json(ident, event)

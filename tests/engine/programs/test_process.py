@@ -399,17 +399,3 @@ def test_nested_blocking_loops_get_one_warning():
     with pytest.warns(UserWarning, match=r"consumer-2 has stood still.*sim\.process") as caught:
         sim.run(100)
     assert [each.filename for each in caught] == [__file__]
-
-
-def test_a_recording_runs_the_function_again():
-    from minikafka.simulator.replay.playback import Playback
-
-    sim = world(3, records=8)
-    a = sim.process(shout, name="a")
-    sim.call_later(4_000, a.kill)
-    sim.run(5_000)
-    a.restart()
-    sim.run(2_000)
-    again = mk.Simulator(3)
-    Playback(sim, again).repeat(sim._recording.calls)
-    assert list(again.trace.lines()) == list(sim.trace.lines())

@@ -6,7 +6,6 @@ import minikafka as mk
 from minikafka.lab import search, sweep
 from minikafka.simulator.replay.stories import play
 from minikafka.viz import Theatre
-from minikafka.viz.replay import Take
 
 pytestmark = pytest.mark.slow
 
@@ -34,14 +33,13 @@ def test_a_repair_restores_the_link_between_the_regions():
 
 
 @pytest.mark.release
-def test_a_token_and_a_test_name_their_network():
+def test_a_copied_line_and_a_test_name_their_network():
     theatre = Theatre(shop, network="one rack", acts=["2 s: kill broker-1"])
-    assert Take.parse(theatre.token).network == "one rack"
-    again = Theatre(story=shop, token=theatre.token)
+    assert "network='one rack'" in repr(theatre) and "network" not in repr(Theatre(shop))
+    again = eval(repr(theatre))
     assert [*again.sim.trace.lines()] == [*theatre.sim.trace.lines()]
-    assert ".".join(theatre.forks[0]["token"]).endswith(".7-one-rack")
     found = search(shop, {"acks": 1}, network="one rack", workers=1)
-    assert 'network="one rack"' in found.pytest() and "7-" not in Theatre(shop).token
+    assert 'network="one rack"' in found.pytest()
 
 
 def test_an_unknown_network_is_refused():
@@ -75,14 +73,11 @@ def test_a_setting_keeps_the_name_of_a_newer_column():
     assert sweep(shop, {"requests": ["mine"]}, seeds=1)[0]["requests"] == "mine"
 
 
-def test_any_link_is_a_network_and_stays_in_tokens_and_tests():
+def test_any_link_is_a_network_and_stays_in_copied_lines_and_tests():
     link = mk.Link(latency_us=5_000, jitter_us=0, bytes_per_us=float("inf"), loss=1e-9)
     (row,) = sweep(shop, {"acks": [1], "linger_ms": [0]}, seeds=1, workers=1, network=link)
     assert row["p50_ms"] == pytest.approx(10, abs=0.2)
-    token = Theatre(shop, network=link, acts=["300 ms: slow down broker-1"]).token
-    assert Take.parse(token).network == link and len(Take.parse(token).acts) == 1
-    with pytest.raises(ValueError, match="latency_us must be a number"):
-        Take.parse("shop.7-link=far.")
+    assert f"network={link!r}" in repr(Theatre(shop, network=link))
     found = search(failing, seeds=1, workers=1, network=mk.Link(latency_us=5_000))
     assert "network=Link(latency_us=5000" in found.pytest() and "import Link" in found.pytest()
 

@@ -8,7 +8,8 @@ import minikafka as mk
 from minikafka.lab import search, sweep
 from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.replay.stories import play
-from minikafka.viz.replay import Take, replay, scene_of
+from minikafka.viz import Theatre
+from minikafka.viz.kit.price import price_of
 
 CELL = """
 import minikafka as mk
@@ -44,7 +45,7 @@ def story():
 def test_an_act_keeps_the_name_of_its_program(name):
     act = Act.parse(f"3 s: kill program {name}")
     assert act == Act(3_000, "kill", program=name) == Act.parse(act.spelled)
-    assert Take.parse(str(Take("a.b:c", 7, (act, act), 5))).acts == (act, act)
+    assert Act.parse(str(act)) == act
 
 
 def test_acts_on_a_program(story):
@@ -54,7 +55,7 @@ def test_acts_on_a_program(story):
     kinds = [each.kind.removeprefix("process_") for each in sim.trace if each.node == "count-1"]
     assert " ".join(kinds) == "started paused resumed cut healed killed started ended"
     with pytest.raises(ValueError, match=r"the programs are \['count-1'\]"):
-        replay("story.7..500k@count-2", story)
+        Theatre(story, acts=["500 ms: kill count-2"])
 
 
 @pytest.mark.slow
@@ -103,4 +104,4 @@ def test_only_committed_records_can_be_lost(ending, lost):
     broker.crash()
     broker.restart()
     sim.run(100)
-    assert scene_of(sim).price[1::2] == (lost, 0)
+    assert price_of(sim.trace)[1::2] == (lost, 0)

@@ -84,7 +84,7 @@ def test_two_of_three_controllers_in_one_rack_are_named(are_brokers):
 )
 def test_a_case_opens_in_the_theatre_with_its_worst_partition(planted, case, shown):
     theatre = planted[case].theatre()
-    assert theatre.partitions == [shown]
+    assert theatre._partitions == [shown] and shown in theatre.svg()
     requests = [event.what.body for event in theatre.sim.trace.of("sent")]
     written = [body.topic_data for body in requests if type(body).__name__ == "ProduceRequest"]
     indexes = {it.index for topics in written for topic in topics for it in topic.partition_data}
@@ -128,12 +128,13 @@ def test_a_copy_of_a_copy_is_equal_and_was_taken_with_requests_that_read(tmp_pat
         assert again.topics[name] == TopicLayout(topic.replicas, configs)
 
 
-def test_a_run_on_a_copy_can_be_forked_in_the_theatre():
-    sim = mk.Simulator()
-    sim.cluster_like(SOUND)
-    sim.producer().send("orders", b"tea")
-    sim.run(3_000)
-    assert Theatre(sim, acts=["2 s: kill broker-14"]).sim.trace.of("killed")
+def test_the_theatre_breaks_a_story_on_a_copy():
+    def story(sim):
+        sim.cluster_like(SOUND)
+        sim.producer().send("orders", b"tea")
+        sim.run(3_000)
+
+    assert Theatre(story, acts=["2 s: kill broker-14"]).sim.trace.of("killed")
 
 
 def test_a_slow_election_is_a_pause_and_no_weakness():
@@ -155,7 +156,7 @@ def test_the_partitions_of_a_topic_may_differ_in_their_number_of_replicas():
     partitions = sim.admin().describe_topics(["_."])["_."].partitions
     assert [list(each.replicas) for each in partitions] == replicas
     assert [len(each.in_sync_replicas) for each in partitions] == [3, 1, 2]
-    assert rehearse_case(uneven, "broker 13").theatre().partitions == ["topic-1"]
+    assert rehearse_case(uneven, "broker 13").theatre()._partitions == ["topic-1"]
 
 
 def test_a_partition_that_is_being_moved_is_copied_with_its_target():

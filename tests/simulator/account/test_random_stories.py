@@ -6,7 +6,7 @@ from collections import Counter
 import pytest
 
 from minikafka import viz
-from minikafka.viz.replay import scene_of
+from minikafka.viz.kit.price import price_of
 from tests.simulator.account.random_story import (
     KINDS,
     Aiokafka,
@@ -182,7 +182,7 @@ def test_a_story_with_replaced_disks(seed):
 def check_story(story):
     records = story.sim.records()
     reads = story.sim.reads()
-    price = scene_of(story.sim).price
+    price = price_of(story.sim.trace)
     views = {name: getattr(viz, name)(story.sim) for name in VIEWS.split()}
     texts = {name: own_text(view) for name, view in views.items()}
     story.audit()

@@ -9,7 +9,7 @@ from rich.cells import cell_len
 import minikafka as mk
 from minikafka import tiny
 from minikafka.simulator.account import account_of
-from minikafka.viz.replay import scene_of
+from minikafka.simulator.account.totals import Tally
 
 
 @pytest.fixture
@@ -150,7 +150,7 @@ def test_a_lost_record_comes_back_with_its_leader():
     sim.heal()
     sim.run(15_000)
     assert columns(sim, "fate", "ever_lost") == [("stored", False), ("stored", True)]
-    assert [count for _, count in scene_of(sim).lost] == [1, 0]
+    assert [count for _, count in Tally(sim.trace).lost] == [1, 0]
 
 
 def test_a_read_has_its_lag_and_its_age(sim):

@@ -97,6 +97,7 @@ def test_every_tool_gives_the_same_count_for_acks_0():
     assert (row["sent"], row["lost"]) == (sent, lost)
     assert twins(shop, {"acks": 0}, {"acks": 1}, seeds=[7], acts=acts).a.lost == [lost]
     both = TwoTheatres(shop, {"acks": 0}, {"acks": 1}, acts=acts)
-    assert f"acks = 0: {lost} of {sent} sent records lost" in both.text()
+    assert (both.prices[0].acknowledged, both.prices[0].lost) == (sent, lost)
+    assert f"A (acks = 0): {lost} " in both.text()
     with pytest.raises(AssertionError, match=r"(?s)records are lost.*With acks=0"):
         verify(shop, {"acks": 0}, acts=acts)

@@ -256,6 +256,21 @@ def test_calls_and_views_are_safe_under_load():
     assert times == sorted(times)
 
 
+def test_only_the_simulator_that_listens_takes_the_lock(sim):
+    async def idle(app):
+        await app.sleep(PATIENCE_MS)
+
+    other, held_here, held_there = mk.Simulator(), set(), set()
+    other.call_later(1, lambda: held_there.add(lock.LOCK._is_owned()))
+    with sim.listen():
+        sim.trace.listeners.append(lambda *_: held_here.add(lock.LOCK._is_owned()))
+        for each in sim.broker_hosts()[0], sim.process(idle):
+            for fault in each.pause, each.resume, each.kill, each.restart:
+                fault()
+        other.run(10)
+    assert (held_here, held_there) == ({True}, {False})
+
+
 # --- time ---
 def test_time_is_real_only_while_it_listens(sim):
     with sim.listen():
@@ -501,14 +516,6 @@ def test_a_story_cannot_listen(tool):
         getattr(viz if tool == "Theatre" else lab, tool)(listening_story, *settings)
 
 
-def test_a_run_that_has_listened_cannot_fork(sim):
-    pytest.importorskip("anywidget", reason="needs the lab extra")
-    from minikafka.viz import Theatre
-
-    sim.listen().close()
-    assert "no seed repeats" in Theatre(sim).problem
-
-
 def test_what_cannot_listen_says_why(sim, monkeypatch):
     with pytest.raises(ValueError, match="port"):
         sim.listen(70_000)
@@ -521,7 +528,7 @@ def test_what_cannot_listen_says_why(sim, monkeypatch):
     monkeypatch.setattr(sys, "platform", "emscripten")
     with pytest.raises(RuntimeError, match="needs sockets"):
         sim.listen()
-    assert not sim._recording.problem
+    assert sim._listener is None
 
 
 @pytest.mark.skipif(not hasattr(signal, "setitimer"), reason="needs a timer that sends a signal")

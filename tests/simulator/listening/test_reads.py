@@ -18,7 +18,6 @@ from confluent_kafka.admin import AdminClient
 import minikafka as mk
 from minikafka import viz
 from minikafka.simulator.account import account_of
-from minikafka.viz.scene.scene import scene
 from minikafka.viz.views.overview.widget import Overview
 from minikafka.wire.messages.consumer_protocol import (
     ConsumerProtocolAssignment,
@@ -409,21 +408,25 @@ def test_one_producer_of_a_node_fences_the_other(partition):
 
 def test_two_members_of_one_program_have_their_own_partitions_and_share_a_cut():
     sim = shop(partitions=2)
+
+    def readers():
+        partitions = account_of(sim.trace).history.partitions
+        return sorted(who for number in (0, 1) for who in partitions["orders", number].positions)
+
     with sim.listen() as kafka:
         with Consumer(member(kafka, "A")) as first, Consumer(member(kafka, "A")) as second:
             first.subscribe(["orders"])
             second.subscribe(["orders"])
             wait(sim, lambda: owners(sim) == ["A", "A#2"], first, second)
-            wait(sim, lambda: len(scene(sim.trace).positions) == 2, first, second)
+            wait(sim, lambda: len({*readers()}) == 2, first, second)
             sim.cut("A#2", "broker-1")
             sim.run(20)
             text = viz.Offsets(sim).text()
-            drawn = scene(sim.trace)
+            assert owners(sim) == ["A", "A#2"]
             sim.heal()
         assert "error" not in words(sim)
     assert "A#2 waits for broker-1, from which it is cut off." in text
-    assert [len(drawn.groups[who][-1][2]) for who in ("A", "A#2")] == [1, 1]
-    assert {source for _, _, source, _ in drawn.cuts} == {"A", "A#2", "broker-1"}
+    assert {event.node for event in sim.trace.of("cut")} == {"A", "broker-1"}
 
 
 def test_a_closed_consumer_does_not_wait_although_its_node_is_still_connected():

@@ -1,5 +1,7 @@
 """A real client's retries and waits are read from its requests alone."""
 
+import re
+
 import pytest
 
 import minikafka as mk
@@ -431,16 +433,16 @@ def test_batching_marks_the_batches_that_it_leaves_out_of_its_time_axis(sim, sho
 def test_the_theatre_claims_no_knowledge_of_batches_that_have_not_left(sim, shop, viz):
     shop.produce("tea")
     picture = viz.Theatre(sim, at_ms=sim.now // MS).svg()
-    assert "no request awaits an ack" in picture and "pending" not in picture
+    assert ">shop<" in picture and not re.search("pending|waiting|batch", picture)
 
 
 @pytest.mark.slow
 def test_the_theatre_draws_the_cut_link_of_a_client(sim, shop, viz):
     shop.produce("tea")
+    before = viz.Theatre(sim).svg()
     sim.cut("shop", "broker-1")
     sim.run(10)
-    before, after = (viz.Theatre(sim, at_ms=sim.now // MS - ago).svg() for ago in (15, 5))
-    assert after.count('dasharray="3 4"') == before.count('dasharray="3 4"') + 1
+    assert viz.Theatre(sim).svg().count("dasharray") == before.count("dasharray") + 1
 
 
 def test_no_theatre_advises_another_for_a_run_that_has_listened(sim, shop, viz):

@@ -13,7 +13,6 @@ import minikafka as mk
 from minikafka.lab import count_work, search, verify
 from minikafka.lab.course.helpers import billing
 from minikafka.simulator.programs.process import closing_programs
-from minikafka.simulator.replay.playback import Playback
 
 pytestmark = pytest.mark.filterwarnings("ignore::ResourceWarning")
 GROUP = {"group_id": "g", "enable_auto_commit": False, "auto_offset_reset": "earliest"}
@@ -188,15 +187,6 @@ def test_a_supervisor_leaves_a_killed_process_to_the_story(sim):
     process.kill()
     sim.run(5_000)
     assert process.state == "killed"
-
-
-@pytest.mark.usefixtures("expected_failures")
-def test_a_fork_has_its_own_supervisor(sim):
-    mk.supervise(sim, sim.process(failing(ValueError()), "a"))
-    sim.run(10_000)
-    fork = mk.Simulator(seed=7)
-    Playback(sim, fork).repeat(sim._recording.calls)
-    assert fork._starts["a"] == sim._starts["a"] == 4
 
 
 @pytest.mark.release

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from minikafka.simulator.replay.fault_phrases import ACTS, Act
+from minikafka.simulator.replay.fault_phrases import LETTERS, Act
 
 
 @pytest.mark.parametrize(
@@ -20,10 +20,12 @@ def test_an_act_in_words_is_the_same_as_its_short_form(words: str, short_form: s
     assert str(Act.parse(words)) == short_form
 
 
-@pytest.mark.parametrize("what", ACTS)
+@pytest.mark.parametrize("what", LETTERS)
 def test_every_act_can_be_spelled_and_read_again(what: str) -> None:
-    spelled = Act(10_050, what, 1, 2).spelled
-    assert spelled.startswith("10.05 s: ") and Act.parse(spelled).spelled == spelled
+    special = {"stop": Act(10_050, what, program="shout-1"), "widen": Act(0, what, 3)}
+    spelled = special.get(what, Act(10_050, what, 1, 2)).spelled
+    assert spelled.startswith("0 s: " if what == "widen" else "10.05 s: ")
+    assert Act.parse(spelled).spelled == spelled
     assert Act.parse(spelled).what == what
 
 
@@ -33,6 +35,8 @@ def test_every_act_can_be_spelled_and_read_again(what: str) -> None:
         ("kill broker-3", "begin with its time"),
         ("5: kill broker-3", "begin with its time"),
         ("5 s: kil broker-3", "the nearest is 'kill broker-1'"),
+        ("5000k", "'5000k' is not an act"),
+        ("1d1-" + "9" * 20, "is not an act"),
         ("5 s: ?", "there are: kill broker-1; power off"),
         ("5 s: cut the link between broker-1 and broker-1", "two different nodes"),
     ],

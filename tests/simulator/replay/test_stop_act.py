@@ -7,7 +7,6 @@ from minikafka import viz
 from minikafka.lab import sweep
 from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.replay.stories import play
-from minikafka.viz.replay import failover, replay
 
 
 def shop(sim, brokers=3, controllers=0, ms=6_000):
@@ -97,12 +96,11 @@ def test_the_active_controller_hands_over():
     assert sim.active_controller().name != leader
 
 
-def test_a_theatre_forks_and_replays_it():
+def test_a_theatre_plays_it():
     acts = ["3 s: stop the leader of orders-0", "3.01 s: restart the former leader of orders-0"]
-    theatre = viz.Theatre(failover, acts=acts)
+    theatre = viz.Theatre("failover", acts=acts)
     (targeted,) = theatre.sim.trace.of("targeted")
     assert life(theatre.sim, targeted.node) == "started stopped started"
-    assert list(replay(theatre.token).trace.lines()) == list(theatre.sim.trace.lines())
 
 
 @pytest.mark.slow

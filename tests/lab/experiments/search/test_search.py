@@ -12,6 +12,7 @@ import pytest
 import minikafka as mk
 from minikafka.lab import search, sweep, verify
 from minikafka.lab.experiments import parallel
+from minikafka.simulator.account.totals import Tally
 from minikafka.tiny import Producer as TinyProducer
 
 CELL = '''
@@ -126,7 +127,7 @@ def test_a_story_that_does_not_repeat_is_refused():
 def test_the_theatre_opens_at_the_harm(found):
     theatre = found.theatre()
     assert 0 <= theatre.at_ms - found.harm.at_ms < 1
-    assert theatre.stories[theatre.fork]["lost"][0][0] == round(found.harm.at_ms * 1_000)
+    assert Tally(theatre.sim.trace).lost[0][0] == round(found.harm.at_ms * 1_000)
 
 
 def test_the_theatre_opens_a_story_whose_assertion_fails():

@@ -7,10 +7,9 @@ import pytest
 
 import minikafka as mk
 from minikafka.lab import museum, search, sweep
-from minikafka.simulator.account.totals import Tally
+from minikafka.simulator.account.totals import Tally, total
 from minikafka.simulator.replay.stories import play
 from minikafka.support.garbage import YOUNG_OBJECTS
-from minikafka.viz.scene.scene import scene
 
 
 def alone(sim, after=id):
@@ -31,16 +30,18 @@ def thresholds():
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", [[*museum.EXHIBITS][index] for index in (0, 1, 3)])
-def test_a_scene_shows_the_tally(name):
+def test_the_tally_agrees_with_the_table_of_records(name):
     exhibit = museum.EXHIBITS[name]
-    trace = play(exhibit.story, 7, exhibit.acts, rules=exhibit.rules).trace
-    whole, tally = scene(trace), Tally(trace)
-    assert (tally.lost, tally.duplicates) == (whole.lost, whole.duplicates) != ([], [])
+    sim = play(exhibit.story, 7, exhibit.acts, rules=exhibit.rules)
+    tally, fates = Tally(sim.trace), [row["fate"] for row in sim.records()]
+    assert total(tally.lost) == fates.count("lost")
+    assert total(tally.duplicates) == fates.count("written twice")
+    assert tally.lost or tally.duplicates
 
 
 def test_the_losses_of_an_only_replica_are_counted():
-    trace = play(alone, 7, ["400 ms: power off broker-1", "410 ms: restart broker-1"]).trace
-    assert Tally(trace).lost == scene(trace).lost != []
+    sim = play(alone, 7, ["400 ms: power off broker-1", "410 ms: restart broker-1"])
+    assert total(Tally(sim.trace).lost) == [row["fate"] for row in sim.records()].count("lost") > 0
 
 
 @pytest.mark.slow

@@ -150,8 +150,8 @@ def slow_disk(sim, is_first=True):
 def test_a_story_sets_the_hardware_before_it_creates_its_machines():
     first, late = sweep(slow_disk, {"is_first": [True, False]}, **RACK)
     assert late["p50_ms"] < 50 < first["p50_ms"]
-    fork = Theatre(slow_disk, acts=["2 s: kill broker-1"], network="one rack", at_ms=2_100).sim
-    assert fork.trace.of("killed") and fork.records()[-1]["latency_ms"] > 50
+    sim = Theatre(slow_disk, acts=["2 s: kill broker-1"], network="one rack", at_ms=2_100).sim
+    assert sim.trace.of("killed") and sim.records()[-1]["latency_ms"] > 50
 
 
 @pytest.mark.slow

@@ -13,7 +13,6 @@ from minikafka.simulator.account.totals import ACKS_0_NOTE
 from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.replay.stories import play
 from minikafka.viz import Theatre
-from minikafka.viz.replay import Take, replay
 from minikafka.viz.twins import twins
 
 ONCE = {"seeds": 1, "workers": 1}
@@ -182,10 +181,10 @@ def test_a_clash_of_names_is_refused(name):
         "repair the former leader",
     ],
 )
-def test_an_act_on_a_leader_has_words_and_a_token(words):
+def test_an_act_on_a_leader_has_words_and_a_short_form(words):
     act = Act.parse(text := f"2 s: {words} of Shop.orders-eu-12")
     assert (act.leader_of, act.nodes, act.spelled) == ("Shop.orders-eu-12", (), text)
-    assert Take.parse(str(Take("shop", acts=(act, act)))).acts == (act, act)
+    assert Act.parse(str(act)) == act
 
 
 @pytest.mark.slow
@@ -213,8 +212,8 @@ def test_an_act_can_hit_a_groups_coordinator():
 @pytest.mark.slow
 def test_the_theatre_plays_an_act_on_a_leader():
     theatre = Theatre(shop, acts=[*KILL, "3 s: restart the former leader of orders-0"], at_ms=3_500)
-    assert theatre.forks[1]["words"] == "kill the leader of orders-0" and theatre.svg()
-    assert [event.node for event in replay(theatre.token, shop).trace.of("killed")] == ["broker-2"]
+    assert theatre.acts[0].endswith(": kill the leader of orders-0") and theatre.svg()
+    assert [event.node for event in theatre.sim.trace.of("killed")] == ["broker-2"]
 
 
 @pytest.mark.slow

@@ -21,7 +21,6 @@ import minikafka as mk
 from minikafka.lab import count_work, search, sweep, verify
 from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.replay.stories import play
-from minikafka.viz.replay import replay
 from tests.simulator.programs.aio.services import SERVICES, billing, with_aiokafka
 
 pytestmark = [
@@ -172,8 +171,8 @@ def test_the_theatre_plays_a_kill_at_a_step():
     settings = {"library": "aiokafka", "version": "work, then commit"}
     theatre = search(billing, settings, seeds=[3], network="one region").theatre()
     assert theatre.sim.trace.of("work_counted")[0].what["repeated"] == 1
-    assert ".3-one-region." in theatre.token and "billing" in theatre.svg()
-    again = replay(theatre.token, billing, at_ms=99_000)
+    assert "seed=3, network='one region'" in repr(theatre) and "billing" in theatre.svg()
+    again = eval(repr(theatre), {"Theatre": type(theatre), "billing": billing}).sim
     assert again.trace.of("work_counted")[0].what["repeated"] == 1
 
 

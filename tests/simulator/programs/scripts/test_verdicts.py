@@ -70,7 +70,7 @@ def test_the_default_test_finds_the_losses_of_production(tmp_path, name, words):
         found
     )
     assert judge(billing, settings, seed=found.seed, acts=found.acts).harm == found.harm
-    assert all(str(act) in found.theatre().token for act in found.trial.acts[:1])
+    assert found.theatre().acts == found.acts
 
 
 def test_a_commit_after_sigterm_is_not_blamed_for_a_repeat(shop):

@@ -1,14 +1,17 @@
-"""Runs with a fault injected at a given instant, and the strings that reopen them."""
+"""Stories that are played with acts."""
 
 from __future__ import annotations
 
 import pytest
 
 from minikafka.engine.admin import NewTopic
-from minikafka.simulator.replay.fault_phrases import ACTS, FOR_LINKS, FOR_MESSAGES, Act
-from minikafka.simulator.replay.stories import play
+from minikafka.simulator.programs.loop_guard import Deadlock
+from minikafka.simulator.replay.fault_phrases import FOR_LINKS, FOR_MESSAGES, LETTERS, Act
+from minikafka.simulator.replay.stories import check_acts, play
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.replay import Take, failover, name_of, replay
+from minikafka.viz.theatre.stories import failover
+
+ON_A_CLUSTER = [what for what in LETTERS if what not in ("stop", "widen")]
 
 
 def short(sim: Simulator) -> None:
@@ -33,39 +36,17 @@ def test_an_act_changes_nothing_before_it() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("what", ACTS)
-def test_a_token_opens_the_same_moment(what: str) -> None:
-    take = Take(name_of(racked), 3, (Act(2_500, what, 1, 2), Act(2_900, "mend", 1)), 3_000)
-    assert Take.parse(str(take)) == take
+@pytest.mark.parametrize("what", ON_A_CLUSTER)
+def test_an_act_gives_the_same_run_in_its_short_form(what: str) -> None:
+    acts = [Act(2_500, what, 1, 2), Act(2_900, "mend", 1)]
+    sim, again = (play(racked, 3, each, 3_000) for each in (acts, map(str, acts)))
     if what in FOR_MESSAGES:
         with pytest.raises(ValueError, match="not in flight"):
-            replay(str(take))
-        return
-    sim, again = replay(str(take)), play(racked, 3, take.acts, 3_000)
+            check_acts(acts, sim)
+    else:
+        check_acts(acts, sim)
     assert sim.now == 3_000_000
-    assert sim.trace is not None and again.trace is not None
     assert list(sim.trace.lines()) == list(again.trace.lines())
-
-
-def test_a_story_is_found_by_its_name() -> None:
-    assert name_of(failover) == "failover"
-    assert name_of(short).endswith("test_replay:short")
-
-
-@pytest.mark.parametrize(
-    ("token", "wrong"),
-    [
-        ("", "is not a valid token"),
-        ("failover", "is not a valid token"),
-        ("failover.7.100.5000x3", "'5000x3' is not an act"),
-        ("failover.7.100.5000k", "'5000k' is not an act"),
-        ("nothing.7.100", "no story 'nothing'; use failover"),
-        ("no.such:story.7.100", "no story 'no.such:story'"),
-    ],
-)
-def test_a_token_that_means_nothing_is_refused(token: str, wrong: str) -> None:
-    with pytest.raises(ValueError, match=wrong.replace("?", r"\?")):
-        replay(token)
 
 
 @pytest.mark.slow
@@ -75,9 +56,9 @@ def test_acts_on_brokers_that_are_not_there_do_nothing() -> None:
         assert trace is not None
         return list(trace.lines())
 
-    absent = [act for what in ACTS if (act := Act(2_500, what, 9, 8)).nodes]
+    absent = [act for what in ON_A_CLUSTER if (act := Act(2_500, what, 9, 8)).nodes]
     absent += [Act(2_500, what, 1, 9) for what in FOR_LINKS]
-    assert len(absent) == 14
+    assert len(absent) == 18
     assert lines(*absent) == lines()
     assert lines(Act(2_500, "cut", 1, 2)) != lines()
 
@@ -116,8 +97,14 @@ def test_a_controller_that_restarts_stays_aligned() -> None:
     assert len(times) > 2 and not any(time % 1_000_000 for time in times)
 
 
-def test_a_replay_stops_at_a_given_moment() -> None:
-    assert not play(short, 7, ["2.5 s: kill broker-2"]).broker_hosts()[1].alive
-    assert replay("short.7.100.2500k2", short, at_ms=2_500.2).now == 2_501_000
-    with pytest.raises(ValueError, match="at_ms must be a number"):
-        replay("short.7.100", short, at_ms=-1)
+def test_a_story_stops_at_a_given_moment() -> None:
+    sim = play(short, 7, ["2.5 s: kill broker-2"], at_ms=2_501)
+    assert sim.now == 2_501_000 and not sim.broker_hosts()[1].alive
+
+
+def test_acts_that_keep_the_cluster_from_starting_end_the_run(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr("minikafka.simulator.simulator.MAX_START_MS", 5_000)
+    with pytest.raises(Deadlock, match="the cluster has not started"):
+        play(short, 7, ["1 ms: isolate broker-1", "1 ms: isolate broker-2"])
