@@ -35,6 +35,7 @@ from minikafka.lab.course.build_kafka.diagnosis import in_words, slip, values_at
 from minikafka.lab.course.build_kafka.kafka import Kafka, definitions, find, prints_in
 from minikafka.lab.course.build_kafka.printed import Printed
 from minikafka.lab.course.exercises.verdict import MAX_EVENTS, Verdict
+from minikafka.lab.course.helpers.diagrams import show_logs
 from minikafka.node import MS
 from minikafka.record.builder import BatchBuilder
 from minikafka.record.records import Record, records_in
@@ -49,6 +50,7 @@ from minikafka.wire.topics import partitions_of, with_partitions
 
 Play = Callable[["Run"], None]
 
+TITLE = "What your function did"
 METADATA_LOG = "A broker keeps its topics in a log too, the metadata log, which runs the same code."
 
 
@@ -255,15 +257,26 @@ class Run:
                 task.close()
 
     def draw(self) -> object:
-        title, now_ms = "What your function did", self.sim.now / MS
+        """The picture of a story that has chosen none.
+
+        A story with one broker sends it handmade requests, which only their messages can show.
+        """
+        title = TITLE
         if not self.hosts:
             return viz.LogStrip(self.trace, title=title)
         if len(self.hosts) > 1:
-            view = "replicas" if self.since_ms else "raft"
-            return viz.Theatre(self.trace, at_ms=now_ms, view=view, title=title)
+            return self._draw_cluster()
         if any(each.what.get("topic") == "orders" for each in self.trace.of("append")):
             title += " (LEO: log end, HW: high watermark)"
         return viz.SpaceTime(self.trace, since_ms=self.since_ms, title=title)
+
+    def _draw_cluster(self) -> object:
+        """Until it has its topic, a cluster can fail only in its metadata log."""
+        if self.since_ms:
+            failover = viz.Failover(self.sim, title=TITLE)
+            return viz.Cluster(self.sim, title=TITLE) if failover.missing else failover
+        logs = {host.name: host.node.metadata for host in self.hosts.values()}
+        return show_logs("The metadata logs at the end of the story", logs)
 
 
 def judge(kafka: Kafka, name: str, only: Sequence[LessonStory] = ()) -> Verdict:

@@ -3,14 +3,16 @@
 import json
 import linecache
 import re
+from contextlib import closing
 from functools import cache
 from pathlib import Path
 from textwrap import dedent
 
 import pytest
 
+from minikafka import viz
 from minikafka.lab import check, my_kafka, search
-from minikafka.lab.course.build_kafka import DECISIONS, IDS, TASKS
+from minikafka.lab.course.build_kafka import DECISIONS, IDS, TASKS, judging
 from minikafka.lab.course.build_kafka.judging import STORIES, stages_of
 from minikafka.lab.course.build_kafka.kafka import Kafka, definitions, our_code, texts_with
 from minikafka.lab.course.build_kafka.lessons import judge
@@ -208,6 +210,36 @@ def test_a_picture_shows_who_has_sent_what():
     assert all(f">{name}<" in deaf.outputs()[1].svg() for name in "AB")
     eager = our_code("Raft.handle_vote").replace("asked.replica_epoch < self.epoch or ", "")
     assert "granted" in verdict_of("Raft.handle_vote", eager).outputs()[1].svg()
+
+
+def test_a_wrong_producer_is_drawn_by_batching():
+    name = "Producer.linger"
+    wrong_ones = (answer_of(name).replace(right, wrong, 1) for right, wrong, _ in MISTAKES[name])
+    verdicts = (verdict_of(name, code) for code in wrong_ones)
+    verdict = next(each for each in verdicts if each.draw)
+    assert not verdict and isinstance(verdict.draw(), viz.Batching)
+
+
+def test_an_election_without_a_winner_is_drawn():
+    name = "Raft.ask_for_votes"
+    never = (
+        re.match(r".*?:\n", our_code(name))[0]
+        + "    await self.broker.sleep(300)\n    return False"
+    )
+    elects = [each for each in STORIES[name] if each.play.__name__ == "elects"]
+    verdict = judging.judge(Kafka(texts_with({name: never})), name, elects)
+    assert not verdict and "Nobody has won yet." in verdict.draw().text()
+
+
+def test_a_cluster_is_drawn_by_its_metadata_logs_until_it_has_a_topic():
+    with closing(judging.Run(kafka := Kafka(texts_with({})))) as run:
+        run.start(3, [kafka.Replication])
+        assert "metadata logs" in repr(run.draw()) and "broker-3" in repr(run.draw())
+        run.create(1, 3)
+        assert isinstance(run.draw(), viz.Cluster)
+        run.produce(judging.batch())
+        run.hosts[2].kill()
+        assert "Broker 2 was killed" in run.draw().text()
 
 
 @pytest.mark.sample(where=lambda name: name in ("Log.append", "Group.watch"))

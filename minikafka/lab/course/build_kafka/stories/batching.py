@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from functools import partial
 from itertools import zip_longest
 from typing import Any
 
-from minikafka.lab.course.build_kafka.judging import Run, batch, story
+from minikafka import viz
+from minikafka.lab.course.build_kafka.judging import TITLE, Run, batch, story
 from minikafka.lab.course.build_kafka.stories.segments import listed
 from minikafka.node import MS
 from minikafka.record.batch import BatchHeader, read_header
@@ -36,8 +38,12 @@ def start_shop(run: Run, partitions: int = 1, **configs: int) -> Any:
             raise AssertionError(f"the key and value {KEYS[0], b'tea'} become {got}")
         run.sim.run(200)
     run.since_ms = run.sim.now / MS
-    run.picture = run.draw
+    run.picture = partial(draw_batches, run)
     return shop
+
+
+def draw_batches(run: Run) -> object:
+    return viz.Batching(run.sim, since_ms=run.since_ms, title=TITLE)
 
 
 def describe_queues(shop: Any) -> str:
@@ -161,7 +167,7 @@ def bursts(run: Run) -> None:
     )
     run.sim.run(200)
     expect_values(run, [b"tea", *values])
-    run.picture = run.draw
+    run.picture = partial(draw_batches, run)
     expect(run, {0: 3, 3: 3, 6: 3, 20: 1})
 
 

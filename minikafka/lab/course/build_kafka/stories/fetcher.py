@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from minikafka import viz
-from minikafka.lab.course.build_kafka.judging import Job, Run, batch, stages, story
+from minikafka.lab.course.build_kafka.judging import TITLE, Job, Run, batch, stages, story
 from minikafka.lab.course.build_kafka.stories.broker import commit, start_slow
 from minikafka.node import MS
 from minikafka.viz.kit.run import counted
@@ -31,7 +31,7 @@ def start_with(run: Run, *counts: int, parts: Any = ()) -> None:
 
 
 def draw_fetches(run: Run) -> None:
-    run.picture = lambda: viz.Fetching(run.sim, title="What your function did")
+    run.picture = lambda: viz.Fetching(run.sim, title=TITLE)
 
 
 def expect(run: Run, job: Job, ms: int, *sizes: int) -> None:

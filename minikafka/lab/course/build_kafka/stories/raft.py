@@ -13,7 +13,7 @@ from typing import Any
 
 from minikafka import viz
 from minikafka.lab.course.build_kafka import TASKS
-from minikafka.lab.course.build_kafka.judging import Job, Run, batch, stages, story
+from minikafka.lab.course.build_kafka.judging import TITLE, Job, Run, batch, stages, story
 from minikafka.lab.course.helpers.diagrams import show_logs
 from minikafka.node import MS
 from minikafka.tiny.partitions import KEY
@@ -84,8 +84,9 @@ def elect(run: Run) -> tuple[Any, Any]:
     def agree() -> bool:
         return len(leaders()) == 1 and leaders() <= alive.keys()
 
-    run.picture = None
+    run.picture = partial(viz.Election, run.sim, title=TITLE)
     assert run.sim.run_until(agree, 6_000), "after 6 s, the voters do not follow one live leader"
+    run.picture = None
     leader = alive[leaders().pop()]
     run.sim.run(200)
     return leader, next(host for host in alive.values() if host is not leader)
