@@ -9,11 +9,9 @@ draw them again and compare the bytes. Only preview.png, for links to the websit
 from __future__ import annotations
 
 import argparse
-from collections.abc import Iterable
-from itertools import pairwise
 from pathlib import Path
 
-from drawings import language, libraries, linger, readme, speed, tuning
+from drawings import language, libraries, linger, readme, speed, theatre, tuning
 from drawings.moving import moving_svg
 from drawings.states import state_diagram
 
@@ -24,24 +22,18 @@ from minikafka.engine.admin import NewTopic
 from minikafka.engine.group import consumer, reconciliation
 from minikafka.engine.group.classic_states import TRANSITIONS
 from minikafka.simulator.hardware import Link
-from minikafka.simulator.replay.fault_phrases import Act
-from minikafka.simulator.replay.stories import play
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.comparisons.log_strip import LogStrip
 from minikafka.viz.instruments.space_time.messages import Journeys, journeys
 from minikafka.viz.instruments.space_time.widget import space_time_svg
-from minikafka.viz.render.javascript import run, still
-from minikafka.viz.render.shapes import Picture, Shape
+from minikafka.viz.render.javascript import still
+from minikafka.viz.render.shapes import Picture
 from minikafka.viz.render.static import MARGIN, svg
 from minikafka.viz.render.theme import DARK, LIGHT
-from minikafka.viz.replay import scene_of
-from minikafka.viz.scene.scene import Row, Scene
 
 MINUTE_MS = 60_000
 WIDTH = 860
 FRAMES = 90
-SCENE_FRAMES = 24
-"""The number of frames per caption in the failover animation."""
 
 
 def a_day_of_orders() -> Simulator:
@@ -133,75 +125,6 @@ def sentences(story: Journeys) -> list[tuple[int, str]]:
     ]
 
 
-def a_shop(sim: Simulator) -> None:
-    """A producer and a consumer of one partition with three replicas."""
-    sim.cluster(brokers=3)
-    sim.admin().create_topics([NewTopic("orders", replication_factor=3)])
-    shop = sim.producer(client_id="shop")
-    billing = sim.consumer(client_id="billing", auto_offset_reset="earliest")
-    billing.assign([("orders", 0)])
-    for tick in range(1_600):
-        if tick % 30 == 0 and tick < 250:
-            shop.send("orders", b"tea")
-        billing.poll()
-        sim.run(10)
-
-
-def a_failover() -> list[Picture]:
-    """Frames of the theatre: one node leads both the quorum and the partition, and is killed."""
-    killed_ms, node = 3_335, 1
-    scene = scene_of(play(a_shop, 3, [Act(killed_ms, "kill", node)]))
-    killed = killed_ms * 1_000
-
-    def first(rows: Iterable[Row], after: int) -> int:
-        return int(min(row[0] for row in rows if row[0] > after))
-
-    roles = [row for rows in scene.quorum.values() for row in rows]
-    elected = first((row for row in roles if row[1] == "Leader"), killed)
-    replaced = scene.leaderless[0][1]
-    end = first(scene.acknowledged, replaced)
-    captions = [
-        (killed - 300_000, "A record is committed when all in-sync replicas have it."),
-        (killed, f"Node {node} is killed. It led both the partition and the controllers."),
-        (first(roles, killed), "The other two controllers hold an election."),
-        (elected, "The winner waits 9 s for the dead broker, and then chooses a new leader."),
-        (replaced, "The clients find the new leader, and the producer sends its queued records."),
-        (end, f"The cluster has recovered. Acknowledged records lost: {scene.price.lost}."),
-    ]
-    return filmed(scene, captions, "brokers")
-
-
-def frame_times(scene: Scene, since: int, until: int) -> list[int]:
-    """A message takes a fraction of a millisecond, so the frames are taken during its flight."""
-    times = sorted(
-        sent + (arrived - sent) * third // 3
-        for sent, arrived, *_, kind, _ in scene.messages
-        if since <= sent < arrived <= until and not kind.endswith("Heartbeat")
-        for third in (1, 2)
-    )
-    if not times:
-        return [since + (until - since) * step // SCENE_FRAMES for step in range(SCENE_FRAMES)]
-    return [times[len(times) * step // SCENE_FRAMES] for step in range(SCENE_FRAMES)]
-
-
-def filmed(scene: Scene, captions: list[tuple[int, str]], view: str) -> list[Picture]:
-    """The same number of frames for each caption, from its time to that of the next."""
-    frames = [
-        (time, words)
-        for (since, words), (until, _) in pairwise(captions)
-        for time in frame_times(scene, since, until)
-    ] + captions[-1:]
-    width, times = WIDTH - 2 * MARGIN, [time for time, _ in frames]
-    drawn = run("theatre", "film", story=scene.to_json(), times=times, width=width, view=view)
-    label, pictures = " ".join(words for _, words in captions), []
-    for frame, (_, words) in zip(drawn, frames, strict=True):
-        shapes = [Shape(**shape) for shape in frame["shapes"]]
-        picture = Picture(width, frame["height"] + 28, label, shapes)
-        picture.text(7, picture.height - 4, words, "ink", 15, bold=1)
-        pictures.append(picture)
-    return pictures
-
-
 def group_states() -> Picture:
     """The group states in the classic protocol."""
     label = "The states of a consumer group and the transitions between them"
@@ -250,7 +173,7 @@ def figures() -> dict[str, str]:
     traded = trade_chart.chart(stored(trade_chart.NAME), WIDTH - 2 * MARGIN)
     swept = linger.chart(WIDTH - 2 * MARGIN)
     states = group_states()
-    failover = a_failover()
+    failover = theatre.failover(WIDTH - 2 * MARGIN)
     return {
         "clients.svg": svg(clients, LIGHT),
         "clients-dark.svg": svg(clients, DARK),

@@ -6,8 +6,6 @@
 
 import { Picture, wrapped } from "../../minikafka/viz/kit/drawing.js";
 import {
-  badge,
-  ballot,
   batchBox,
   bracket,
   callOut,
@@ -18,31 +16,25 @@ import {
   cut,
   DEAD,
   diamond,
-  flag,
   folder,
   freeSlot,
-  hexagon,
-  inFlight,
   notched,
   parked,
   pin,
   pointer,
   ribbon,
-  ruler,
-  stablePost,
   tag,
   tick,
   timerRing,
-  transactionBox,
-  transactionSign,
   whoLook,
 } from "../../minikafka/viz/kit/glyphs.js";
+import { straightArrow } from "../../minikafka/viz/kit/view.shapes.js";
 
 const IDEAS = [
   ["Written", "write", "producers, open batches, new writes", "a nib: points out or down"],
-  ["Committed", "commit", "high watermark, in sync, acknowledged", "solid post, round badge, tick"],
+  ["Committed", "commit", "high watermark, in sync, acknowledged", "a solid post, a tick"],
   ["Read", "read", "consumers, positions, lag, groups", "a notch, a pointer from below"],
-  ["Decided", "rule", "leaders, epochs, votes, heartbeats", "crown, ribbon, circle, diamond"],
+  ["Decided", "rule", "leaders, epochs, votes, limits", "crown, ribbon, circle"],
   ["Lost", "lost", "crash, cut, drop, out of sync", "cross, crack, dashes, a strike"],
   ["Waiting", "edge", "parked requests, timers, not committed", "no colour: a hatch, an arc"],
 ];
@@ -78,18 +70,13 @@ const SIGNS = [
       ribbon(p, x, y - 8, "term 6");
     },
   ],
-  [
-    "Vote",
-    "solid: counted; dashed: sent; grey: missing",
-    (p, x, y) => ["counted", "sent", "missing"].forEach((state, i) => ballot(p, x - 22 + i * 22, y, state)),
-  ],
   ["Timer", "it fires when the arc is full", (p, x, y) => timerRing(p, x, y, 18, 0.72, "848")],
   [
-    "Heartbeat",
-    "a diamond on a control link",
+    "Rebalance",
+    "a diamond on a time axis",
     (p, x, y) => {
       p.line(x - 40, y, x + 40, y, { stroke: "edge" });
-      diamond(p, x + 8, y);
+      diamond(p, x + 8, y, "ink");
     },
   ],
   [
@@ -108,23 +95,6 @@ const SIGNS = [
     (p, x, y) => {
       folder(p, { x0: x - 46, x1: x - 4, top: y - 20, y0: y - 8, y1: y + 18, tab: 36 });
       folder(p, { x0: x + 4, x1: x + 46, top: y - 20, y0: y - 8, y1: y + 18, tab: 36, isOpen: true });
-    },
-  ],
-  [
-    "Transaction",
-    "open, committed, aborted; a marker",
-    (p, x, y) => {
-      cells(p, x - 40, y - 9, 3);
-      ["open", "commit", "abort"].forEach((state, i) => transactionSign(p, state, x - 40 + i * 16, y - 9, 16, 18));
-      transactionBox(p, "committed", "A", x + 12, y - 9, 26, 18);
-    },
-  ],
-  [
-    "Last stable offset",
-    "a thin post with a ring",
-    (p, x, y) => {
-      cells(p, x - 32, y - 9, 4);
-      stablePost(p, x + 2, y - 13, y + 14);
     },
   ],
   [
@@ -198,30 +168,26 @@ const SIGNS = [
   ],
   [
     "High watermark",
-    "a filled flag after the committed records",
+    "a post after the committed records",
     (p, x, y) => {
-      cells(p, x - 32, y - 2, 4, "written");
-      flag(p, x + 16, y - 20, y + 18, "HW 44", -1);
+      cells(p, x - 32, y - 9, 4, "written");
+      p.line(x + 16, y - 18, x + 16, y + 18, { stroke: "commit", stroke_width: 3 });
     },
   ],
   [
-    "Log end (LEO)",
-    "hollow flag at the next free slot",
+    "Out of sync",
+    "a replica with a dashed red outline",
     (p, x, y) => {
-      cells(p, x - 40, y - 2, 3);
-      freeSlot(p, x + 9, y - 2, 15, 18);
-      flag(p, x + 8, y - 20, y + 18, "44", 1);
+      p.rect(x - 38, y - 16, 76, 32, { rx: 6, fill: "surface", ...DEAD });
+      cells(p, x - 30, y - 9, 2);
     },
   ],
-  ["In sync", "a replica with a round badge", (p, x, y) => badge(p, x, y, "1", true)],
-  ["Out of sync", "its badge is a crossed-out square", (p, x, y) => badge(p, x, y, "2", false)],
-  ["New or removed", "a grey square, in a reassignment", (p, x, y) => badge(p, x, y, "4", false, true)],
   [
     "Message",
-    "a dot on an arrow; a ring is a response",
+    "an arrow in the colour of its idea",
     (p, x, y) => {
-      inFlight(p, x - 22, y, "write", [1, 0]);
-      inFlight(p, x + 24, y, "read", [-1, 0], true);
+      straightArrow(p, x - 40, y - 8, x + 40, y - 8, "write");
+      straightArrow(p, x + 40, y + 8, x - 40, y + 8, "commit");
     },
   ],
   [
@@ -268,15 +234,13 @@ const SIGNS = [
   ],
   [
     "Position and lag",
-    "a pointer; a ruler from it to the HW",
+    "a pointer, and a bar over the unread records",
     (p, x, y) => {
       cells(p, x - 40, y - 16, 5);
-      pointer(p, x - 16, y + 4);
-      ruler(p, x - 10, x + 40, y + 9);
-      p.text(x + 15, y + 13, "lag 3", "read-text", 11, { bold: 1, halo: "surface", text_anchor: "middle" });
+      p.rect(x - 8, y + 4, 48, 4, { fill: "read" });
+      pointer(p, x - 8, y + 4);
     },
   ],
-  ["Group generation", "a hexagon with its number", (p, x, y) => hexagon(p, x, y, "5")],
   [
     "Crash",
     "a cracked box with the time; the disk remains",

@@ -12,7 +12,6 @@
 import {
   actOn,
   button,
-  ease,
   element,
   enlarged,
   hasModifier,
@@ -32,7 +31,7 @@ const STEP_MS = 600;
 const SPEEDS = [0.5, 1, 2, 4];
 
 // Each moment's track position, in milliseconds of playback at normal speed.
-export function timeline(times) {
+function timeline(times) {
   const gaps = times.slice(1).map((t, i) => t - times[i]);
   const waits = gaps.filter(gap => gap > 0).sort((a, b) => a - b);
   const usual = waits[waits.length >> 1] ?? 1;
@@ -44,34 +43,8 @@ export function timeline(times) {
   return places;
 }
 
-// Animated numbers, such as the positions of flags, pointers, windows and the lens.
-export class Glide {
-  constructor() {
-    this.values = new Map();
-  }
-  // The current value of `name` as it animates towards `target`. `jump` skips the animation.
-  to(name, target, now, jump, ms = 180) {
-    let it = this.values.get(name);
-    if (!it || jump) {
-      it = { from: target, target, since: -Infinity, ms };
-      this.values.set(name, it);
-    } else if (it.target !== target) {
-      it = { from: this.at(it, now), target, since: now, ms };
-      this.values.set(name, it);
-    }
-    return this.at(it, now);
-  }
-  at(it, now) {
-    const p = (now - it.since) / it.ms;
-    return p >= 1 ? it.target : it.from + (it.target - it.from) * ease(p);
-  }
-  isMoving(now) {
-    return [...this.values.values()].some(it => now - it.since < it.ms);
-  }
-}
-
 // Update the play button. Screen readers announce events only while the widget is paused.
-export function showPlaying({ playing, playButton, now }) {
+function showPlaying({ playing, playButton, now }) {
   const label = playing ? "Pause" : "Play";
   playButton.replaceChildren(icon(playing ? "pause" : "play"));
   playButton.setAttribute("aria-label", label);
@@ -114,10 +87,6 @@ export class Player {
 
   placesOf(times) {
     return timeline(times);
-  }
-
-  get paces() {
-    return SPEEDS;
   }
 
   clamp(moment) {
@@ -235,7 +204,7 @@ export class Player {
   }
 
   faster() {
-    this.speed = this.paces[(this.paces.indexOf(this.speed) + 1) % this.paces.length];
+    this.speed = SPEEDS[(SPEEDS.indexOf(this.speed) + 1) % SPEEDS.length];
     this.showSpeed();
   }
 

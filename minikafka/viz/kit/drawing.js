@@ -43,7 +43,6 @@ export function wrapped(words, width, size) {
 }
 export const rounded = value => Math.floor(value * 10 + 0.5) / 10;
 export const whole = Math.round;
-export const span = (base, end) => (end === base + 1 ? `${base}` : `${base}..${end - 1}`);
 export const fileName = base => `…${String(base).padStart(4, "0")}.log`;
 export const sizeText = bytes =>
   bytes >= 1e6 ? `${(bytes / 1e6).toFixed(1)} MB` : bytes >= 1e3 ? `${(bytes / 1e3).toFixed(1)} kB` : `${bytes} B`;

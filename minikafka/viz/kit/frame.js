@@ -13,7 +13,7 @@ import { callOuts } from "./glyphs.js";
 // The tallest picture that fits into 600 px together with its padding and the play bar.
 export const FRAME_PICTURE_PX = 530;
 // Before "more", the whole widget fits into 560 px: title, picture, play bar and a sentence of two lines.
-export const BRIEF_PICTURE_PX = 410;
+const BRIEF_PICTURE_PX = 410;
 export const pictureRoom = root => (isBrief(root) ? BRIEF_PICTURE_PX : FRAME_PICTURE_PX);
 
 export const frameBody = (side, ...parts) =>

@@ -1,8 +1,8 @@
 // The symbols of the visual language. All widgets and figures draw with these functions.
 //
-//     squares hold data      batch  segment  slot  record key          written   nib: points out
-//     circles decide         crown  ribbon  ballot  ring  diamond      committed post with a flag
-//     arrows move            arrow  tag  cross  cut                    read      pointer from below
+//     squares hold data      batch  segment  slot          written   nib: points out
+//     circles decide         crown  ribbon  ring  diamond  committed tick
+//     arrows move            arrow  tag  cross  cut        read      pointer from below
 //
 // LANGUAGE.md explains the symbols, and tools/drawings/language.js draws its picture. Each function takes the
 // picture, then a position in the picture's units.
@@ -49,80 +49,9 @@ export function pin(p, x, y0, y1) {
   p.circle(x, y1, 2.2, { fill: "ink-2" });
 }
 
-export const isMarker = state => state === "C" || state === "A";
-
-// Records of a transaction have a bar on top: dotted while it is open, and solid after a commit. Aborted ones are struck.
-export function transactionSign(p, state, x, y, w, h) {
-  if (state === "abort") p.line(x + 1, y + h - 1, x + w - 1, y + 1, { stroke: "ink", stroke_width: 2 });
-  else if (state === "commit") p.line(x + 1, y + 1.5, x + w - 1, y + 1.5, { stroke: "commit", stroke_width: 3.5 });
-  else if (state === "open")
-    p.line(x + 1, y + 1.5, x + w - 1, y + 1.5, { stroke: "write", stroke_width: 3.5, stroke_dasharray: "3 2.5" });
-}
-
-// A batch or a record with its transaction's state. A marker is a pill with C or A; the result says whether it is one.
-export function transactionBox(p, kind, state, x, y, w, h) {
-  if (!isMarker(state)) {
-    batchBox(p, kind, x, y, w, h);
-    transactionSign(p, state, x, y, w, h);
-    return false;
-  }
-  p.rect(x, y, w, h, {
-    rx: Math.min(w, h) / 2,
-    ...GROUNDS[kind],
-    ...(kind === "committed" && { stroke: "ink-2", stroke_width: 1.4 }),
-  });
-  p.text(x + w / 2, y + h / 2 + 4, w >= 9 ? state : "", "ink", 12, { bold: 1, text_anchor: "middle" });
-  return true;
-}
-
-// The last stable offset: a thin post with a ring at its foot. It stands beside the high watermark if they are equal.
-export function stablePost(p, x, y0, y1) {
-  p.line(x - 2, y0, x - 2, y1, { stroke: "read-text", stroke_width: 2 });
-  p.circle(x - 2, y1, 3, { fill: "surface", stroke: "read-text", stroke_width: 1.8 });
-}
-
-// A replica: round if it is in sync, otherwise a dashed square, crossed out unless it is moving.
-export function badge(p, x, y, label, isIn, isMoving) {
-  const [stroke, tone] = isMoving ? ["edge", "ink-2"] : ["lost", "lost-text"];
-  if (isIn) p.circle(x, y, 9, { fill: "commit-soft", stroke: "commit", stroke_width: 1.5 });
-  else p.rect(x - 8, y - 8, 16, 16, { fill: "surface", stroke, stroke_width: 1.5, stroke_dasharray: "3 2" });
-  p.text(x, y + 4, label, isIn ? "commit-text" : tone, 11, { bold: 1, text_anchor: "middle" });
-  if (!isIn && !isMoving) p.line(x - 11, y + 10, x + 11, y - 10, { stroke, stroke_width: 1.5 });
-}
-
 // The log start: a heavy bracket.
 export function bracket(p, x, y0, y1) {
   p.path(["M", x + 6, y0, "H", x, "V", y1, "H", x + 6], { stroke: "ink", stroke_width: 2.4 });
-}
-
-// A post with a flag. With side -1, it is filled and points at the committed records. With side 1, it is
-// hollow and points at the free slot. Returns a position for a call-out.
-export function flag(p, x, y0, y1, label, side) {
-  const w = textWidth(label, 11, true) + 11;
-  const stroke = side > 0 ? "ink" : "commit",
-    fill = side > 0 ? "surface" : "commit";
-  p.line(x, y0, x, y1, { stroke, stroke_width: side > 0 ? 1.6 : 2.6 });
-  p.path(
-    [
-      "M",
-      x,
-      y0 + 0.6,
-      "H",
-      x + side * (w - 4),
-      "L",
-      x + side * w,
-      y0 + 7.5,
-      "L",
-      x + side * (w - 4),
-      y0 + 14.4,
-      "H",
-      x,
-      "Z",
-    ],
-    { fill, stroke, stroke_width: 1.3 },
-  );
-  p.text(x + side * (w / 2 - 1.5), y0 + 11.3, label, side > 0 ? "ink" : "inv", 11, { bold: 1, text_anchor: "middle" });
-  return [x + side * (w + 11), y0 + 7.5];
 }
 
 // A reader's next offset: a pointer from below.
@@ -130,36 +59,7 @@ export function pointer(p, x, y, fill = "read") {
   p.path(["M", x, y, "L", x + 5, y + 8, "H", x - 5, "Z"], { fill });
 }
 
-// A lag: a ruler from a position to the high watermark.
-export function ruler(p, x0, x1, y) {
-  p.path(["M", x0, y, "H", x1, "M", x1, y - 4, "V", y + 4], { stroke: "read", stroke_width: 1.6 });
-}
-
 // ---- nodes ---------------------------------------------------------------------------------------
-
-export function heartbeat(p, right, line) {
-  p.path(
-    [
-      "M",
-      right - 22,
-      line,
-      "H",
-      right - 16,
-      "L",
-      right - 13,
-      line + 5,
-      "L",
-      right - 9,
-      line - 6,
-      "L",
-      right - 5,
-      line,
-      "H",
-      right,
-    ],
-    { stroke: "ink-2", stroke_width: 1.3 },
-  );
-}
 
 // A controller: a circle, like everything that makes decisions. The active one is bold.
 export function controllerRing(p, x, y, r, name, isActive = false) {
@@ -167,19 +67,10 @@ export function controllerRing(p, x, y, r, name, isActive = false) {
   p.text(x, y + 4, name, "ink", 12, { bold: 1, text_anchor: "middle" });
 }
 
-// A consumer group's generation: a hexagon with its number.
-export function hexagon(p, x, y, label) {
-  p.path(
-    ["M", x, y - 13, "L", x + 12, y - 6.5, "V", y + 6.5, "L", x, y + 13, "L", x - 12, y + 6.5, "V", y - 6.5, "Z"],
-    { fill: "read-soft", stroke: "read", stroke_width: 1.5 },
-  );
-  p.text(x, y + 4.2, label, "read-text", 12, { bold: 1, text_anchor: "middle" });
-}
-
-// A producer or its records: a tag that points outwards. `ground` is "write-soft" on arrival.
-export function tag(p, x, y, w, { h = 18, ground = "surface", isDead = false } = {}) {
+// A producer or its records: a tag that points outwards.
+export function tag(p, x, y, w, { h = 18, isDead = false } = {}) {
   p.path(["M", x + 1, y + 1, "H", x + w - 6, "L", x + w - 1, y + h / 2, "L", x + w - 6, y + h - 1, "H", x + 1, "Z"], {
-    fill: ground,
+    fill: "surface",
     ...(isDead ? DEAD : { stroke: "write", stroke_width: 1.8 }),
   });
 }
@@ -236,16 +127,6 @@ export function ribbon(p, x, y, words) {
 
 // ---- decisions -----------------------------------------------------------------------------------
 
-// A vote: "counted" is solid, "sent" is dashed, and "missing" is an empty grey ring.
-export function ballot(p, x, y, state) {
-  const look = {
-    counted: { fill: "rule", stroke: "rule" },
-    missing: { fill: "surface", stroke: "edge" },
-    sent: { fill: "surface", stroke: "rule", stroke_dasharray: "2.5 2" },
-  }[state];
-  p.circle(x, y, 7, { stroke_width: 1.5, ...look });
-}
-
 // A timer. The arc shows the elapsed fraction, and the timer fires when it is full.
 export function timerRing(p, x, y, r, part, words) {
   const angle = 2 * Math.PI * part,
@@ -257,20 +138,12 @@ export function timerRing(p, x, y, r, part, words) {
   p.text(x, y + 4, words, "ink", 11, { bold: 1, text_anchor: "middle" });
 }
 
-// A heartbeat on a control link.
+// A decision on a time axis, such as a rebalance.
 export function diamond(p, x, y, fill = "rule") {
   p.path(["M", x, y - 5, "L", x + 5, y, "L", x, y + 5, "L", x - 5, y, "Z"], { fill });
 }
 
 // ---- events --------------------------------------------------------------------------------------
-
-// A message in transit: a dot on an arrow, a ring for a response, or a diamond for a heartbeat.
-export function inFlight(p, x, y, idea, [dx, dy], isAnswer = false, isHeartbeat = false) {
-  p.line(x - 12 * dx, y - 12 * dy, x + 10 * dx, y + 10 * dy, { stroke: idea, stroke_width: 1.8 });
-  arrowHead(p, x, y, x + 17 * dx, y + 17 * dy, idea, 6.2);
-  if (isHeartbeat) diamond(p, x, y);
-  else p.circle(x, y, 4.5, isAnswer ? { fill: "surface", stroke: idea, stroke_width: 2 } : { fill: idea });
-}
 
 // A tick: the record is acknowledged and safe.
 export function tick(p, x, y) {
