@@ -151,14 +151,27 @@ class Past:
         faults = {node: fault.at(moment) for node, fault in self.faults.items()}
         started = {node: fault for node, fault in faults.items() if fault is not None}
         cuts = self.cuts.at(moment)
+        nodes = nodes_of(self._hosts, started, rows, cuts)
+        if not self._hosts:
+            nodes |= self._quorum_of_trace(started, cuts)
         return Snapshot(
             time=self.run.history.time_of(moment),
             rows=rows,
             idle=[*self._idle_members(rows, moment)],
             cuts=sorted({(a, b) for ends in cuts for a, b in self._named_links(*ends)}),
             lost=sum(loss.records for loss in self._losses if loss.moment <= moment),
-            **nodes_of(self._hosts, started, rows, cuts),
+            **nodes,
         )
+
+    def _quorum_of_trace(
+        self, faults: dict[str, str], cuts: frozenset[tuple[str, str]]
+    ) -> dict[str, int]:
+        """A bare trace has no machines, so only their roles say which nodes are voters."""
+        roles = self.run.events_so_far("quorum_role")
+        voters = {it.node for _, it in roles if it.what["role"] != "Observer"} & faults.keys()
+        running = [node for node in voters if faults[node] not in FAULTS]
+        reached = (sum(cuts.isdisjoint({(a, b), (b, a)}) for b in running) for a in running)
+        return {"voters": len(voters), "together": max(reached, default=0)}
 
     def _named_links(self, source: str, target: str) -> Iterator[tuple[str, str]]:
         """A cut direction between the names in the picture. A process stands for its clients."""
