@@ -14,8 +14,6 @@ from minikafka.record.builder import BatchBuilder
 from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import NO_CAUSE, Trace
-from minikafka.viz.kit.log_columns import LogColumns
-from minikafka.viz.kit.log_events import tell
 from minikafka.wire.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
 from tests.conftest import a_browser
 
@@ -195,11 +193,6 @@ def write_alone(sim: Simulator, send: Callable[..., None]) -> None:
 @pytest.fixture(scope="session")
 def trace() -> Trace:
     return told()
-
-
-@pytest.fixture(scope="session")
-def story(trace: Trace) -> LogColumns:
-    return tell(trace)
 
 
 browser = pytest.fixture(a_browser, scope="package", name="browser")

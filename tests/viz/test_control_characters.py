@@ -83,3 +83,21 @@ def test_dump_log_escapes_them(tmp_path: Path) -> None:
 def test_other_text_stays() -> None:
     text = "주문 é\u00a0👩\u200d💻 \\n"
     assert escaped(text) == text
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("view", ["brokers", "raft", "replicas"])
+@pytest.mark.parametrize("names", [("constructor", "toString"), ("__proto__", "valueOf")])
+def test_a_client_may_be_named_like_a_javascript_property(
+    names: tuple[str, str], view: str
+) -> None:
+    sim = Simulator(seed=7)
+    sim.cluster(brokers=3)
+    sim.producer(client_id=names[0]).send("orders", b"tea").result()
+    reader = sim.consumer(client_id=names[1], auto_offset_reset="earliest")
+    reader.assign([("orders", 0)])
+    assert reader.poll(2_000)
+    theatre = viz.Theatre(sim, view=view)
+    drawn = theatre.svg() + theatre.text()
+    assert not any(word in drawn for word in ("NaN", "undefined", "native code"))
+    assert view != "brokers" or all(f">{name}<" in drawn for name in names)

@@ -14,11 +14,8 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 pytest.importorskip("quickjs", reason="needs the lab extra")
 
 import minikafka as mk
-from minikafka.viz import Election, SpaceTime, picture
+from minikafka.viz import Election, SpaceTime, Theatre, picture
 from minikafka.viz.instruments.space_time.messages import arranged
-from minikafka.viz.instruments.theatre.decisions import Reasons
-from minikafka.viz.instruments.theatre.forks import Forks
-from minikafka.viz.replay import scene_of
 from tests.viz.javascript import evaluated
 
 
@@ -40,18 +37,15 @@ def lines_run(call: Callable[[], object]) -> int:
     return count
 
 
-def restart(sim: mk.Simulator, partitions: int, idle_ms: int = 500) -> None:
+def restarted(partitions: int) -> mk.Simulator:
+    sim = mk.Simulator(seed=7)
     broker, *_ = sim.cluster(brokers=3)
     sim.admin().create_topics([mk.NewTopic("orders", partitions, replication_factor=3)])
-    sim.run(idle_ms)
+    sim.run(500)
     broker.close()
     sim.run(500)
     broker.restart()
     sim.run(3_000)
-
-
-def restarted(partitions: int) -> mk.Simulator:
-    restart(sim := mk.Simulator(seed=7), partitions)
     return sim
 
 
@@ -70,34 +64,11 @@ def with_cuts(count: int, lasting_ms: int = 20) -> mk.Simulator:
 
 @pytest.mark.parametrize(
     ("draw", "run", "size"),
-    [(picture, restarted, 15), (scene_of, restarted, 15), (scene_of, with_cuts, 60)],
+    [(picture, restarted, 15), (Theatre, restarted, 15), (Theatre, with_cuts, 60)],
 )
 def test_logs_and_links_are_not_scanned_for_each_event(draw: Any, run: Any, size: int) -> None:
     few, many = (lines_run(partial(draw, run(count))) for count in (size, 4 * size))
     assert many < 4.4 * few
-
-
-def test_a_reason_is_found_without_a_walk_through_the_trace() -> None:
-    def lines_per_change(idle_ms: int) -> float:
-        runs = Forks(partial(restart, partitions=3, idle_ms=idle_ms), 7)
-        trace = runs.play(()).trace
-        reasons = Reasons(trace, runs.decisions[()])
-        changes = [(ident, it) for ident, it in enumerate(trace) if it.kind == "isr_changed"]
-        assert any(reasons.of(*each) for each in changes)
-        return lines_run(lambda: [reasons.of(*each) for each in changes]) / len(changes)
-
-    assert lines_per_change(20_000) < 1.5 * lines_per_change(500)
-
-
-def test_a_larger_cluster_has_fewer_checkpoints() -> None:
-    def checkpoints(partitions: int) -> int:
-        sim = mk.Simulator(seed=7)
-        sim.cluster(brokers=3)
-        sim.admin().create_topics([mk.NewTopic("orders", partitions, replication_factor=3)])
-        sim.run(40_000)
-        return len(Forks(sim, 7).checkpoints[()])
-
-    assert checkpoints(100) == 1 < checkpoints(1)
 
 
 def test_the_lanes_of_a_space_time_diagram_are_ordered_without_trying_each_order() -> None:

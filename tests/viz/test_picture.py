@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from types import SimpleNamespace
 
 import pytest
@@ -9,11 +10,8 @@ import pytest
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Trace
 from minikafka.viz import picture
-from minikafka.viz.kit.log_columns import ABSENT, Lane, LogColumns
-from minikafka.viz.kit.log_events import tell
-from minikafka.viz.picture import story_picture
 
-from .conftest import cluster, host, write_alone
+from .conftest import Teller, cluster, host, write_alone
 
 
 def statistics(start: int, end: int, high: int | None, *bases: int) -> SimpleNamespace:
@@ -77,11 +75,11 @@ orders-1   [0|          LEO 1     HW 1     log start 0  epoch 4
     )
 
 
-def test_a_moment_of_a_story(story: LogColumns) -> None:
-    crashed = story.moments.kind.index("crashed")
-    assert "9|" not in story_picture(story, crashed)
-    assert "|9 10" in story_picture(story, crashed)
-    assert "broker down" in story_picture(story, crashed)
+def test_a_crashed_broker_keeps_its_uncommitted_records(trace: Trace) -> None:
+    until_crash = Trace()
+    until_crash.events = trace.events[: trace.ids_of("crashed")[0] + 1]
+    text = picture(until_crash)
+    assert "9|" not in text and "|9 10" in text and "broker down" in text
 
 
 def test_a_notebook_shows_lines_and_not_escapes(trace: Trace) -> None:
@@ -181,23 +179,16 @@ def test_readers_stand_under_the_replica_they_read_from() -> None:
 
 
 def test_a_long_log_and_a_follower_far_behind_or_with_a_later_start() -> None:
-    story = tell(Trace())
-    for broker, start, end in (
-        ("broker-1", 0, 1_000),
-        ("broker-2", 0, 500),
-        ("broker-3", 996, 998),
-    ):
-        lane = Lane(broker, "orders", 0)
-        for steps, value in (
-            (lane.log_start, start),
-            (lane.log_end, end),
-            (lane.high_watermark, end),
-        ):
-            steps.set(0, value)
-        lane.epoch.set(0, 0 if broker == "broker-1" else ABSENT)
-        lane.in_sync.set(0, int(broker == "broker-1"))
-        story.lanes.append(lane)
-    drawn = [line[20:].split("  LEO")[0].rstrip() for line in story_picture(story, 0).splitlines()]
+    run = Teller()
+    run.log("leads", leader_epoch=0, isr=(1,), offset=0)
+    for broker, start, end in ("broker-1", 0, 1_000), ("broker-2", 0, 500), ("broker-3", 996, 998):
+        say = partial(run.event, node=broker, topic="orders", partition=0)
+        if broker != "broker-1":
+            say("follows", leader=1, leader_epoch=0)
+        say("append", base_offset=start, last_offset=end - 1, size_bytes=70, leader_epoch=0)
+        say("high_watermark", offset=end)
+        say("log_start_offset", offset=start, reason="DeleteRecords")
+    drawn = [line[20:].split("  LEO")[0].rstrip() for line in picture(run.trace).splitlines()]
     assert drawn[:3] == [
         "[0 1 2 … 996 997 998 999|",
         "[0 1 2 …|",

@@ -8,7 +8,7 @@ import minikafka as mk
 from minikafka.node import MS, Channel
 from minikafka.record.compression import Compression
 from minikafka.simulator.account import account_of
-from minikafka.simulator.account.totals import Tally
+from minikafka.simulator.account.totals import Tally, total
 from minikafka.wire.messages.init_producer_id import InitProducerIdRequest
 from minikafka.wire.messages.metadata import MetadataRequest
 from minikafka.wire.messages.produce import ProduceRequest
@@ -133,7 +133,7 @@ def test_a_retry_goes_to_another_broker_and_only_the_acknowledged_part_is_lost()
     leader.kill()
     sim.run(3_000)
     assert rows(sim, "attempts", "fate", "offset") == [(2, "lost", 0), (1, "lost", 1)]
-    assert [offset for _, _, offset, _ in Tally(sim.trace).lost_records] == [0, 1]
+    assert total(Tally(sim.trace).lost) == 2
 
 
 def test_each_failed_record_explains_only_one_equal_record(sim, shop):

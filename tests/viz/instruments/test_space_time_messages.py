@@ -400,3 +400,22 @@ def test_an_election() -> None:
         "runs for quorum leader, term 1",
         "leads the quorum, term 1",
     ]
+
+
+def test_each_retry_is_caused_by_the_failure_of_its_own_batch() -> None:
+    sim = Simulator(seed=7)
+    broker = sim.broker()
+    sim.admin().create_topics([NewTopic("orders")])
+    producer = sim.producer(linger_ms=0)
+    producer.send("orders", b"tea").result()
+    broker.pause()
+    for value in b"cake", b"soup":
+        producer.send("orders", value)
+        sim.run(5)
+    broker.kill()
+    broker.restart()
+    producer.flush()
+    story = journeys(sim.trace)
+    requests = [each for each in story.messages if each.title == "Produce"]
+    causes = [sim.trace.events[story.causes[each.events[0]]] for each in requests[-2:]]
+    assert causes == sim.trace.of("batch_retried")

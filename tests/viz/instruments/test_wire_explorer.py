@@ -297,3 +297,11 @@ def test_the_selected_field_scrolls_into_its_pane_when_shown(browser: Any, tmp_p
     assert pane["y"] <= row["y"] <= pane["y"] + pane["height"] - row["height"]
     assert shown.page.evaluate("scrollY") == 0
     shown.close()
+
+
+def test_a_field_can_be_selected_and_shows_its_letters() -> None:
+    frame_bytes = bytes.fromhex("0000001f 0024 0000 00000001 ffff 00000011")
+    view = WireExplorer(frame_bytes + b"\0alice\0green-tea!", field="auth_bytes")
+    assert view.selected == [2, 0] and ">·alice·green-tea!<" in view.svg()
+    with pytest.raises(ValueError, match="has no field 'password'"):
+        WireExplorer(frame_bytes, field="password")

@@ -176,17 +176,12 @@ def test_the_story_fits_a_laptop(show, kafka):
 @on_both
 def test_a_run_fits_and_stays_as_it_is(show, kafka):
     sim = RandomStory(5, kafka).sim
-    before = sim.now, [*sim.trace.lines()], len(sim.trace.calls), len(sim._recording.calls)
+    before = sim.now, [*sim.trace.lines()], len(sim.trace.calls)
     view = Batching(sim)
     page = show(view)
     assert view.sim is sim
     assert page.locator(".mk-widget").bounding_box()["height"] <= 560
-    assert before == (
-        sim.now,
-        [*sim.trace.lines()],
-        len(sim.trace.calls),
-        len(sim._recording.calls),
-    )
+    assert before == (sim.now, [*sim.trace.lines()], len(sim.trace.calls))
 
 
 def test_an_empty_run_and_wrong_arguments():

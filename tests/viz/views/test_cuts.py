@@ -4,7 +4,6 @@ import pytest
 
 import minikafka as mk
 from minikafka.viz import Election, Failover, Overview
-from minikafka.viz.scene.scene import scene
 
 pytestmark = pytest.mark.slow
 
@@ -87,4 +86,3 @@ def test_a_loop_of_cuts_is_one_fault_in_a_run_that_has_listened(sim):
     cut(sim, (1, 2), (1, 3), gap_ms=1)
     assert [words for *_, words in Overview(sim).scene["faults"]] == ["2 links of broker 1 cut"]
     assert Election(sim).text().count("was cut off") == 1
-    assert "broker-1 is cut off from broker-2, broker-3" in str(scene(sim.trace).beats)

@@ -2,8 +2,10 @@
 
 import random
 import re
-from functools import cache, partial
+from functools import cache, partial, wraps
+from inspect import signature
 from itertools import cycle
+from typing import NamedTuple
 
 import pytest
 
@@ -13,9 +15,9 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 import minikafka as mk
 from minikafka import tiny
 from minikafka.node import Request, Response
+from minikafka.rules.raft import grants_pre_vote, grants_vote
 from minikafka.simulator.replay.stories import play
-from minikafka.viz import Election
-from minikafka.viz.instruments.theatre.forks import Forks
+from minikafka.viz import Election, Theatre
 from minikafka.viz.kit.trace_index import exchange_of
 from minikafka.viz.render.javascript import run, still
 from minikafka.viz.views.election.widget import three_nodes
@@ -143,16 +145,41 @@ def test_a_tiny_leader_that_restarts_is_not_drawn_as_the_leader():
     assert ">leader<" not in view.svg()
 
 
+class Decision(NamedTuple):
+    time: int
+    node: str
+    rule: str
+    given: tuple
+    result: bool
+
+
 def decisions_in(view):
-    """The calls of the rules in the built-in story's run."""
+    """The calls of the rules for votes in the built-in story's run."""
     return _decisions(view._kafka, view._seed, view._acts)
 
 
 @cache
 def _decisions(kafka, seed, acts):
-    forks = Forks(partial(three_nodes, kafka=kafka, acts=acts), seed)
-    forks.play(acts)
-    return forks.decisions[acts]
+    decisions, traces = [], []
+
+    def watched(rule):
+        @wraps(rule)
+        def call(*given, **named):
+            (trace,) = traces
+            given = signature(rule).bind(*given, **named).args
+            node = trace.events[trace.cause].node
+            decisions.append(Decision(trace.now, node, rule.__name__, given, rule(*given)))
+            return decisions[-1].result
+
+        return call
+
+    def story(sim):
+        traces.append(sim.trace)
+        three_nodes(sim, kafka, acts)
+
+    rules = {rule.__name__: watched(rule) for rule in (grants_vote, grants_pre_vote)}
+    play(story, seed, acts, rules=rules)
+    return decisions
 
 
 class Facts:
@@ -210,9 +237,7 @@ class Facts:
     def is_reason(self, asker, voter, why):
         answer = self.responses(VoteResponse, asker, self.roles[asker][2])[voter]
         place = self.events[answer.cause].time, f"broker-{voter}"
-        calls = [
-            each for each in self.calls if each[1:3] == place and each.rule.startswith("grants")
-        ]
+        calls = [each for each in self.calls if (each.time, each.node) == place]
         if not calls:
             return (
                 why
@@ -722,3 +747,20 @@ def test_a_bad_act_is_refused_and_changes_nothing():
         Election(sim).act("4 s: kill node-1")
     with pytest.raises(ValueError, match="at_ms must be a number"):
         Election(at_ms=-1)
+
+
+@pytest.mark.slow
+def test_a_bare_trace_is_drawn_without_the_timeouts_that_it_lacks():
+    sim = mk.Simulator(seed=7)
+    brokers = sim.cluster(brokers=3, controller_quorum_fetch_timeout_ms=5_000)
+    sim.admin().create_topics([mk.NewTopic("orders", replicas=[[2, 1, 3]])])
+    sim.producer().send("orders", b"tea").result()
+    brokers[1].kill()
+    sim.run(20_000)
+    for view in "raft", "replicas":
+        assert "timeout.ms" in Theatre(sim, view=view).svg()
+        assert not re.search("timeout.ms|s left|NaN", Theatre(sim.trace, view=view).svg())
+    brokers[0].kill()
+    sim.run(20_000)
+    assert Theatre(sim.trace).text() == Theatre(sim).text()
+    assert "not a majority" in Theatre(sim.trace, view="raft").text()

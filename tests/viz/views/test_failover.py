@@ -188,11 +188,11 @@ def test_it_says_what_is_missing_and_refuses_what_makes_no_sense():
 @pytest.mark.parametrize("seed", [3, 4], ids=["tiny", "engine"])
 def test_a_view_shows_a_readers_run_and_never_plays_it(monkeypatch, view, seed):
     sim, *_ = replicated.random_run(seed)
-    before = sim.now, len(sim.trace), len(sim._recording.calls)
+    before = sim.now, len(sim.trace)
     monkeypatch.delattr(mk.Simulator, "run_until")
     shown = view(sim)
     assert shown.svg() and (view is Election or shown.price == Theatre(sim.trace).price)
-    assert shown.sim is sim and (sim.now, len(sim.trace), len(sim._recording.calls)) == before
+    assert shown.sim is sim and (sim.now, len(sim.trace)) == before
 
 
 @pytest.mark.sample(every=6)

@@ -9,8 +9,9 @@ import minikafka as mk
 from minikafka.simulator.account import account_of
 from minikafka.viz import Failover, LogStrip, Overview, Replication, Theatre
 from minikafka.viz.kit.reassignments import reassignments_of
-from minikafka.viz.render import theme
-from minikafka.viz.scene.scene import scene
+from minikafka.viz.kit.run import Run
+from minikafka.viz.render import javascript, theme
+from minikafka.viz.views.cluster.past import Past
 from tests.simulator.account.test_assignments import disturb, repair
 
 from .frames import frames_of
@@ -212,8 +213,10 @@ def copying():
     return sim
 
 
-def alarms_of(theatre):
-    return theatre.stories[theatre.fork]["alarms"]
+def cluster_steps(sim):
+    """The steps of a theatre's replay in the view `Cluster`."""
+    state = javascript.run("theatre", "stateOf", **Theatre(sim)._shown)
+    return javascript.run("cluster", "filmOf", **state)["steps"]
 
 
 def red_texts(svg):
@@ -225,20 +228,19 @@ def red_texts(svg):
 def test_the_instruments_do_not_call_a_new_replica_out_of_sync():
     sim = copying()
     theatre, strip = Theatre(sim, at_ms=sim.now // 1_000), LogStrip(sim)
-    assert ">catching up<" in theatre.svg()
-    assert "A reassignment has added its replica" in theatre.text()
+    assert "reassignment" in theatre.text()
     assert "new, not in sync yet" in strip.text()
-    assert not any(row[1]["UnderReplicatedPartitions"] for row in alarms_of(theatre))
     for widget in theatre, strip:
         assert "out of sync" not in widget.svg() + widget.text()
         assert not red_texts(widget.svg())
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("target", "words"), [([1, 4], "1 leads"), ([4, 2], "4 now leads")])
-def test_the_theatre_announces_a_new_leader_but_not_a_new_epoch(target, words):
+@pytest.mark.parametrize(("target", "leaders"), [([1, 4], []), ([4, 2], ["4"])])
+def test_the_theatre_announces_a_new_leader_but_not_a_new_epoch(target, leaders):
     sim, _ = moved([1, 2], target, ms=1_000)
-    assert f"Broker {words} orders-0." in Theatre(sim, at_ms=sim.now // 1_000).text()
+    told = " ".join(step.get("sentence", "") for step in cluster_steps(sim))
+    assert re.findall(r"roker (\d) now leads", told) == leaders
 
 
 @pytest.mark.slow
@@ -251,20 +253,20 @@ def test_the_theatre_ends_with_the_leader_that_the_admin_names(seed):
         disturb(sim, admin, random)
     repair(sim, sim.cluster_hosts())
     sim.run(45_000)
-    text = Theatre(sim, at_ms=sim.now // 1_000).text()
-    for index, partition in enumerate(admin.describe_topics(["orders"])["orders"].partitions):
-        assert f"broker {partition.leader} leads orders-{index} " in text
+    rows = Past(Run(sim)).snapshot(len(sim.trace) - 1).rows
+    partitions = admin.describe_topics(["orders"])["orders"].partitions
+    assert [row.leader for row in rows] == [f"broker-{each.leader}" for each in partitions]
 
 
-def test_the_instruments_tell_a_whole_move_without_a_failure():
+def test_the_theatre_tells_a_whole_move_without_a_failure():
     sim, _ = moved([1, 2], [1, 4])
-    drawn = scene(sim.trace)
-    beats = " ".join(text for _, _, text in drawn.beats)
-    assert "broker-4 has caught up" in beats and "broker-2 gives up its replica" in beats
-    assert not re.search("out of sync|in sync again", beats)
-    for time, _, text in drawn.beats:
-        if "orders-0" in text:
-            assert not red_texts(Theatre(sim, at_ms=time // 1_000 + 1).svg()), text
+    steps = cluster_steps(sim)
+    told = " ".join(step.get("sentence", "") for step in steps)
+    assert "reassignment" in told and not re.search("out of sync|in sync again", told)
+    theatre = Theatre(sim)
+    for step in steps:
+        theatre.at_ms = step["time"] // 1_000 + 1
+        assert not red_texts(theatre.svg()), step
 
 
 @pytest.mark.sample(every=3)

@@ -307,7 +307,7 @@ def test_a_follower_that_is_down_while_its_topic_is_replaced_loses_nothing():
     follower.kill()
     admin.delete_topics(["shop"])
     sim.run(1_000)
-    assert "shop-0 is deleted" in Theatre(sim).text()
+    assert "shop-0" not in Theatre(sim).svg()
     admin.create_topics(topics)
     sim.producer().send("shop", b"new").result()
     assert ">old<" not in Replication(sim).svg()

@@ -7,7 +7,7 @@ import pytest
 from minikafka.lab.course.exercises import check
 from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.replay.stories import play
-from minikafka.viz.replay import failover
+from minikafka.viz.theatre.stories import failover
 
 
 @pytest.mark.slow
