@@ -47,7 +47,7 @@ def test_the_lag_counts_from_the_commit(tmp_path):
     text = str(picture(sim.trace))
     assert f"committed {committed}, lag {lag}" in text and "read" not in text
     assert f"group billing committed {committed}" in viz.LogStrip(sim.trace).svg()
-    assert f">lag {lag}<" in viz.Theatre(sim).svg()
+    assert f">commit lag {lag}<" in viz.Cluster(sim).svg()
 
 
 def test_a_record_that_is_fetched_again_counts_once(tmp_path):

@@ -28,6 +28,7 @@ To draw it, in JavaScript:
     view.shapes.js         records, arrows, motion, and shortened names
     view.labels.js         labels that give way to each other
     view.links.js          the links that a sentence about a cut describes
+    view.words.js          joins words into sentences
     view.controls.js       choices and sliders
     rows.js                the value of a column at a given time
 

@@ -17,6 +17,7 @@ from minikafka.node import MS
 from minikafka.simulator.replay.fault_phrases import FOR_MESSAGES, Act, parse_acts
 from minikafka.simulator.replay.stories import check_acts
 from minikafka.support.escaping import escaped
+from minikafka.trace import trace_of
 from minikafka.viz.kit.run import Run, duration, paragraph, sentence_of
 from minikafka.viz.render import javascript
 from minikafka.viz.theatre.performance import Performance, Script
@@ -29,6 +30,7 @@ from minikafka.viz.views.view import StoryView, View
 VIEWS = "auto", "plain", "brokers", "replicas", "raft"
 DRAWN_BY: dict[str, type[StoryView]] = {"brokers": Cluster, "raft": Election, "replicas": Failover}
 """The other names in VIEWS mean "brokers"."""
+HAS_LISTENED = "This run cannot be broken, because no seed repeats what its real clients have done."
 NEEDS_STORY = (
     "This run has finished. To break it, put its code into a function that takes the simulator, "
     "and pass that story to Theatre."
@@ -76,7 +78,9 @@ class Stage(View, files="theatre"):
         super().__init__(view=view, at_ms=None if at_ms is None else ceil(at_ms), **traits)
         self._scripts = scripts
         if finished:
-            self.problem = NEEDS_STORY
+            reports = trace_of(finished.sim).reports  # only a listener sets the date
+            has_listened = any(report.kind == "date_set" for report in reports)
+            self.problem = HAS_LISTENED if has_listened else NEEDS_STORY
         if finished and not acts:
             self._show([finished], ())
         else:

@@ -9,6 +9,7 @@ import failover from "../views/failover/failover.js";
 
 export const LABELS = { brokers: "cluster", raft: "election", replicas: "failover" };
 const MODULES = { brokers: cluster, raft: election, replicas: failover };
+const JUST = 1e-6; // a step without a sentence already has the coming one
 const BOTH = comparisonOf(MODULES);
 
 export const viewIn = view => (view in MODULES ? view : "brokers");
@@ -36,13 +37,15 @@ export function stateOf({ runs: { sides, acts, focus_us }, names, settings, prob
   return { view: "both", panels, focus_us, settings, note: joined(hint, ...notes) };
 }
 
-// The first position that shows a time, and all that has happened at it.
-export function positionAt({ steps }, time) {
+// The position that shows a time, and all that has happened at it. The way to a fault among the `changes` may show that
+// fault already, so the position stays before it.
+export function positionAt({ steps }, time, changes) {
   const next = steps.findIndex(step => step.time > time);
   if (next < 0) return steps.length - 1;
   if (!next) return 0;
-  const last = steps[next - 1];
-  return next - 1 + (steps[next].ms ? partOf(time, last.time, steps[next].time) : 0);
+  const [last, coming] = steps.slice(next - 1);
+  if (coming.isEarly && coming.sentence && changes.includes(coming.time)) return next - (last.sentence ? 1 : 1 + JUST);
+  return next - 1 + (coming.ms ? partOf(time, last.time, coming.time) : 0);
 }
 
 // The time that a position shows. A fault among the `changes` has happened as soon as the caption tells it, although

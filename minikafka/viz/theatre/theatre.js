@@ -65,7 +65,7 @@ class Theatre extends View {
   }
 
   goTo(time) {
-    this.placed = { time, position: positionAt(this.motion.film, time) };
+    this.placed = { time, position: positionAt(this.motion.film, time, changesOf(this.runs)) };
     this.motion.stopAt(this.placed.position);
   }
 
@@ -223,7 +223,7 @@ const { render, still } = moduleOf(Theatre, DRAWING);
 function frameOf(traits) {
   const state = { ...traits, ...stateOf(traits) };
   const film = drawingOf(DRAWING, state).filmOf(state);
-  const position = positionAt(film, (traits.at_ms ?? Infinity) * 1000);
+  const position = positionAt(film, (traits.at_ms ?? Infinity) * 1000, changesOf(traits.runs));
   return { state: { ...state, position }, moment: momentOf(film, position) };
 }
 

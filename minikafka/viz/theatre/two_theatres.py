@@ -11,6 +11,7 @@ from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.replay.stories import with_settings
 from minikafka.trace import trace_of
 from minikafka.viz.kit.price import Price, price_of
+from minikafka.viz.kit.run import paragraph
 from minikafka.viz.kit.shortened_timeouts import shortened, timeouts_of
 from minikafka.viz.theatre.copied_line import call_of
 from minikafka.viz.theatre.performance import Script
@@ -61,7 +62,6 @@ class TwoTheatres(Stage):
         sides = sides_of(a, b, rules)
         replaced = tuple(side.rules.replaced for side in sides)
         self._views = [name for name in DRAWN_BY if quorum or name != "raft" or name == view]
-        self._shortened = shortened(timeouts_of(story))
         super().__init__(
             [Script(with_settings(story, it.settings), seed, it.rules, None) for it in sides],
             acts,
@@ -72,7 +72,7 @@ class TwoTheatres(Stage):
                 "TwoTheatres", story, a, b, seed=seed, rules=replaced if any(replaced) else None
             ),
             title=title,
-            settings=settings,
+            settings=paragraph(settings, shortened(timeouts_of(story))),
             caption=caption,
         )
 

@@ -142,6 +142,8 @@ def test_each_name_of_a_view(view, words):
 def test_partitions_and_at_ms_choose_the_picture():
     theatre = Theatre("failover", acts=["5 s: kill broker-3"], partitions=["orders-1"], at_ms=5_000)
     assert theatre.text().startswith("Broker 3 is killed.")
+    earlier = Theatre("failover", acts=theatre.acts, at_ms=4_990)
+    assert "killed" not in earlier.svg()
     assert "partition 1" in theatre.svg() and "partition 0" not in theatre.svg()
 
 

@@ -9,7 +9,7 @@ from functools import partial
 from itertools import pairwise
 from typing import Any
 
-from minikafka.simulator.account.clients import short_names
+from minikafka.simulator.account.clients import is_library, short_names
 from minikafka.simulator.account.history import (
     ABSENT,
     Log,
@@ -241,8 +241,8 @@ class Past:
             if who:
                 offset = partition.positions[who].at(moment) if hold else ABSENT
                 commit = partition.commits[group.name].at(moment)
-                is_outside = who in self.run.account.outside
-                is_committed = commit != ABSENT and (offset == ABSENT or is_outside)
+                only_fetches = is_library(who, self.run.account.outside)  # its polls are unknown
+                is_committed = commit != ABSENT and (offset == ABSENT or only_fetches)
                 offset = commit if is_committed else offset
                 return Reader(
                     name=who if hold else "",

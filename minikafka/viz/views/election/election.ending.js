@@ -3,7 +3,7 @@
 import { duration } from "../../kit/view.shapes.js";
 import { deposedSentence, isRefusedForLog, nodeAt, nodesWord, nodeWord, shortageOf } from "./election.steps.js";
 import { rivalsText } from "./election.words.js";
-import { sentences } from "../replica_logs/three_logs.words.js";
+import { sentences } from "../../kit/view.words.js";
 import { listOf } from "../../kit/drawing.js";
 import { DOWN, lookAt, UP } from "./election.state.js";
 

@@ -7,7 +7,7 @@
 
 import { AMONG_OTHERS, aroundHub, nodesOf } from "../../kit/view.links.js";
 import { between, partOf } from "../../kit/view.shapes.js";
-import { capital } from "../replica_logs/three_logs.words.js";
+import { capital } from "../../kit/view.words.js";
 import { listOf } from "../../kit/drawing.js";
 import { indexed, inForceAt, rowAfter, rowAt, rowsUpTo, valueAt } from "../../kit/rows.js";
 import { DOWN, HARMS, idOf, lookAt, PAUSED, UP } from "./election.state.js";

@@ -11,7 +11,7 @@ import {
   nodesWord,
   nodeWord,
 } from "./election.steps.js";
-import { capital, sentences } from "../replica_logs/three_logs.words.js";
+import { capital, sentences } from "../../kit/view.words.js";
 
 const namesOf = steps => [...new Set(steps.map(step => step.name))].sort();
 

@@ -17,7 +17,8 @@ import { grouped, harmOf, listedWrites, momentBefore } from "../replica_logs/thr
 import { RANK, replicaSteps } from "../replica_logs/three_logs.steps.js";
 import { writeSteps } from "../replica_logs/three_logs.writes.js";
 import { drawTrips } from "../replica_logs/three_logs.trips.js";
-import { leaderWords, named, sentences } from "../replica_logs/three_logs.words.js";
+import { leaderWords, named } from "../replica_logs/three_logs.words.js";
+import { sentences } from "../../kit/view.words.js";
 import { drawController, drawVoters } from "./failover.controller.js";
 import { drawParting, firstPartingOf, RIBBON } from "./failover.parting.js";
 import { failuresOf, isAlone, riskOf, summaryOf } from "./failover.words.js";

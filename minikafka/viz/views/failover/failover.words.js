@@ -19,7 +19,6 @@ import {
 } from "../replica_logs/three_logs.state.js";
 import { faultSteps } from "../replica_logs/three_logs.steps.js";
 import {
-  capital,
   deletedOf,
   elapsed,
   itOf,
@@ -28,9 +27,9 @@ import {
   named,
   namedAre,
   producerOf,
-  sentences,
   who,
 } from "../replica_logs/three_logs.words.js";
+import { capital, sentences } from "../../kit/view.words.js";
 
 const MOST_OUTCOMES = 2; // in the summary, after the failure
 

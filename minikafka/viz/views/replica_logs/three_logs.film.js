@@ -12,7 +12,7 @@ import { BARRIER, shareAt } from "./three_logs.messages.js";
 import { waitWords } from "./three_logs.silences.js";
 import { grouped, JUST, LONG_US, momentBefore, timeOf } from "./three_logs.state.js";
 import { inOrder, RANK } from "./three_logs.steps.js";
-import { sentences } from "./three_logs.words.js";
+import { sentences } from "../../kit/view.words.js";
 
 const MOST_STEPS = 9; // with a sentence
 const FULL_WORDS = { rank: RANK.essential }; // a film keeps this as it keeps a step. Otherwise, steps use their `brief`

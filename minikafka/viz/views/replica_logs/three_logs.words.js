@@ -9,14 +9,8 @@ import { grouped, harmOf, hasReplica, isInSync, lagOf, leaderAt, peersOf, timeOf
 const WIDEST_NAME = 280; // a line on a phone
 const LONGEST_LIST = 32; // in letters; a longer list of values is replaced by their number
 
-export const capital = words => words[0].toUpperCase() + words.slice(1);
 export const who = name => clipped(name.replace(/(broker|controller)-(\d+)$/, "$1 $2"), WIDEST_NAME);
 export const whoOf = names => listOf(names.map(who));
-export const sentences = (...parts) =>
-  parts
-    .filter(Boolean)
-    .map(part => `${capital(part)}.`)
-    .join(" ");
 export const elapsed = (run, from, to) => duration(timeOf(run, to) - timeOf(run, from));
 export const producerOf = ({ producer, is_built_in }) => `the ${is_built_in ? producer : "producer"}`; // only "shop" is surely a noun
 export const itOf = ({ count }) => (count > 1 ? "them" : "it");

@@ -22,10 +22,10 @@ import {
   named,
   namedAre,
   producerOf,
-  sentences,
   who,
   whoOf,
 } from "../replica_logs/three_logs.words.js";
+import { sentences } from "../../kit/view.words.js";
 
 export const SLOWER_US = 5000; // a smaller difference does not make a message slow
 
