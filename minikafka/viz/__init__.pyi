@@ -8,11 +8,11 @@ from .instruments.cluster_watch.widget import ClusterWatch as ClusterWatch
 from .instruments.compaction.widget import Compaction as Compaction
 from .instruments.event_time.widget import EventTime as EventTime
 from .instruments.space_time.widget import SpaceTime as SpaceTime
-from .theatre.widget import Theatre as Theatre
-from .theatre.two_theatres import TwoTheatres as TwoTheatres
 from .instruments.wire_explorer.widget import WireExplorer as WireExplorer
 from .picture import picture as picture
 from .render.plots import Chart as Chart
+from .theatre.two_theatres import TwoTheatres as TwoTheatres
+from .theatre.widget import Theatre as Theatre
 from .views.batching.widget import Batching as Batching
 from .views.cluster.widget import Cluster as Cluster
 from .views.election.widget import Election as Election

@@ -30,7 +30,7 @@ watch = ClusterWatch(cluster.address)
 watch
 
 # %% [markdown]
-# **You need:** chapters [06](06_replication.ipynb) and [08](08_failover.ipynb). **Time:** 45
+# **You need:** chapters [06](06_replication.ipynb) and [08](08_failover.ipynb). **Time:** 50
 # minutes.
 #
 # The chapters in the twenties are for people who run the brokers, and there are no
