@@ -10,6 +10,8 @@ from fnmatch import fnmatch
 PARTS = {
     # Its test has a limit in real time, so nothing may run beside it.
     "many-partitions": "release/test_many_partitions.py",
+    # Apache Kafka gives other results on a busy machine.
+    "beside-kafka": "release/test_*_beside_kafka.py",
     "engine": """
         chaos/* engine/* record/* rules/* tiny/* wire/*
         release/test_chaos.py release/test_half_sent.py release/test_interrupts.py
@@ -23,8 +25,7 @@ PARTS = {
     """,
     "experiments": """
         lab/experiments/* notebooks/test_experiments.py release/test_laboratory.py
-        release/test_*_beside_kafka.py release/test_rehearsal.py release/test_watch.py
-        lab/course/build_kafka/*
+        release/test_rehearsal.py release/test_watch.py lab/course/build_kafka/*
     """,
     "course": """
         lab/* notebooks/* release/test_chapter_programs.py release/test_class.py
