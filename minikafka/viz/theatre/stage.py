@@ -108,6 +108,9 @@ class Stage(View, files="theatre"):
             if act.what in FOR_MESSAGES:
                 raise ValueError(f"cannot {act.words}: a message exists in only one of the runs")
         performances = [script.perform(chosen) for script in self._scripts]
+        ends_ms = [each.sim.now // MS for each in performances]
+        if chosen and min(ends_ms) < chosen[-1].at_ms <= max(ends_ms):  # one side is shorter
+            performances = [script.perform(chosen, max(ends_ms)) for script in self._scripts]
         self._show(performances, chosen)
 
     def text(self) -> str:
@@ -127,9 +130,17 @@ class Stage(View, files="theatre"):
         self.runs = {
             "acts": [act.spelled for act in acts],
             "acts_ms": [act.at_ms for act in acts],
-            "focus_us": acts[-1].at_ms * MS if acts else 0,
+            "focus_us": self._focus_ms(acts) * MS,
+            "is_concluded": any(acts == script.concluded for script in self._scripts),
             "sides": sides,
         }
+
+    def _focus_ms(self, acts: Sequence[Act]) -> int:
+        """The time of the act whose consequences a long replay tells first."""
+        times = [act.at_ms for act in acts] or [0]
+        if self.runs:  # the reader has changed them
+            return times[-1]
+        return max((time for time in times if time <= (self.at_ms or 0)), default=times[0])
 
     def _side(self, performance: Performance, missed: list[str]) -> dict[str, Any]:
         run = Run(performance.sim, is_whole=True)

@@ -9,6 +9,7 @@ import failover from "../views/failover/failover.js";
 
 export const LABELS = { brokers: "cluster", raft: "election", replicas: "failover" };
 const MODULES = { brokers: cluster, raft: election, replicas: failover };
+const MS = 1000;
 const JUST = 1e-6; // a step without a sentence already has the coming one
 const BOTH = comparisonOf(MODULES);
 
@@ -43,6 +44,8 @@ export function positionAt({ steps }, time, changes) {
   const next = steps.findIndex(step => step.time > time);
   if (next < 0) return steps.length - 1;
   if (!next) return 0;
+  const told = steps.findLastIndex(step => step.sentence && time - MS < step.time && step.time <= time);
+  if (told >= 0) return told; // `at_ms` is rounded up
   const [last, coming] = steps.slice(next - 1);
   if (coming.isEarly && coming.sentence && changes.includes(coming.time)) return next - (last.sentence ? 1 : 1 + JUST);
   return next - 1 + (coming.ms ? partOf(time, last.time, coming.time) : 0);

@@ -126,8 +126,14 @@ class Theatre extends View {
 
   async copy() {
     this.pause();
-    const [view, acts] = [viewIn(this.model.get("view")), this.runs.acts.map(act => JSON.stringify(act)).join(", ")];
-    const line = `${this.model.get("call")}, acts=[${acts}], at_ms=${Math.ceil(this.time / 1000)}, view="${view}")`;
+    const { acts, is_concluded } = this.runs;
+    const line = [
+      this.model.get("call"),
+      `acts=[${acts.map(act => JSON.stringify(act)).join(", ")}]`,
+      ...(is_concluded ? ["aftermath=False"] : []),
+      `at_ms=${Math.ceil(this.time / 1000)}`,
+      `view="${viewIn(this.model.get("view"))}")`,
+    ].join(", ");
     try {
       await navigator.clipboard.writeText(line);
       this.say(`Copied: ${line}`);

@@ -61,6 +61,10 @@ class TwoTheatres(Stage):
             raise TypeError("two theatres need two dicts of settings, such as {'acks': 1}")
         sides = sides_of(a, b, rules)
         replaced = tuple(side.rules.replaced for side in sides)
+        options = {
+            "rules": replaced if any(replaced) else None,
+            "quorum": None if quorum else False,
+        }
         self._views = [name for name in DRAWN_BY if quorum or name != "raft" or name == view]
         super().__init__(
             [Script(with_settings(story, it.settings), seed, it.rules, None) for it in sides],
@@ -68,9 +72,7 @@ class TwoTheatres(Stage):
             view=view,
             at_ms=at_ms or None,
             names=[f"{letter} ({side.name})" for letter, side in zip("AB", sides, strict=True)],
-            call=call_of(
-                "TwoTheatres", story, a, b, seed=seed, rules=replaced if any(replaced) else None
-            ),
+            call=call_of("TwoTheatres", story, a, b, seed=seed, **options),
             title=title,
             settings=paragraph(settings, shortened(timeouts_of(story))),
             caption=caption,

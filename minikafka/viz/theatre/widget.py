@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from minikafka.ruleset import Rules, RuleSet
 from minikafka.simulator.hardware import Link
-from minikafka.simulator.replay.fault_phrases import Act
+from minikafka.simulator.replay.fault_phrases import Act, parse_acts
 from minikafka.simulator.replay.stories import Story
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Trace, trace_of
@@ -24,7 +24,8 @@ class Theatre(Stage):
 
     Click a node, a link or a program, and choose a fault or a repair. The story then runs again
     with that act, which replaces any later ones. If the story ends before the act's consequences
-    have played out, the simulation goes on for 15 to 50 s after the act.
+    have played out, the simulation goes on. With default timeouts, it ends 17 to 50 s after the
+    act.
 
     - `story`: a story (a function that takes a simulator and runs a scenario), or the name of a
       built-in one: "failover", "kafka_failover" or "election". A simulator that has already run
@@ -39,6 +40,8 @@ class Theatre(Stage):
     - `partitions`: one or two partitions to show, such as `["orders-2"]`.
     - `view`: the view to begin with. "raft" is `Election`, "replicas" is `Failover`, and "brokers",
       "plain" or "auto" is `Cluster`.
+    - `aftermath`: pass False to end the run with these `acts` where the story ends or raises, as a
+      search does.
 
     The menu does not offer a client outside a program (see `sim.process`). If an act makes the
     story raise an exception, a note below the diagram names it.
@@ -55,6 +58,7 @@ class Theatre(Stage):
         network: Link | str | None = None,
         partitions: Sequence[str] = (),
         view: str = "auto",
+        aftermath: bool = True,
         title: str = "A cluster. Break it.",
         settings: str = "",
         caption: str = "",
@@ -66,7 +70,7 @@ class Theatre(Stage):
                     raise TypeError(f"a finished run keeps its {name}; pass {name}= to Simulator")
             scripts, first = [], Performance(simulator_of(story))
         elif callable(story):
-            scripts = [Script(story, seed, rules, network)]
+            scripts = [Script(story, seed, rules, network, None if aftermath else parse_acts(acts))]
             first = scripts[0].perform(())
         else:
             raise TypeError(f"a theatre needs a story, its name or a simulator, not {story!r}")

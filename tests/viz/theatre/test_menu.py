@@ -5,6 +5,7 @@ import re
 import pytest
 from playwright.sync_api import expect
 
+from minikafka.lab import search
 from minikafka.viz import Theatre, TwoTheatres
 from tests.viz.theatre.stories import shop, with_a_program
 from tests.viz.theatre.visits import Reader, break_the_quorum
@@ -197,6 +198,15 @@ def test_the_copied_line_opens_the_same_moment(visit, call):
     again = eval(reader.caption.inner_text().removeprefix("Copied: "), names)
     assert again.runs == theatre.runs and again.view == "replicas"
     assert caption in again.text()
+
+
+def test_the_copied_line_of_a_finding_ends_where_the_finding_does(visit):
+    theatre = search(shop, {"acks": 1}, seeds=20, workers=1).theatre()
+    reader = visit(theatre)
+    reader.button("copy").click()
+    reader.says("Theatre")
+    again = eval(reader.caption.inner_text().removeprefix("Copied: "), globals())
+    assert (again.sim.now, again.price) == (theatre.sim.now, theatre.price)
 
 
 def test_a_finished_run_says_that_breaking_it_needs_a_story(visit):

@@ -48,6 +48,68 @@ def test_a_fault_and_its_repair_at_the_very_end_play_out(fault, isr):
     assert in_sync() == {1, 2, 3}
 
 
+def at_the_end(theatre, words):
+    theatre.act(f"{max(sim.now for sim in theatre._sims) // 1_000 + 1} ms: {words}")
+
+
+def test_a_repair_follows_a_scheduled_call_that_has_blocked_and_raised():
+    def story(sim):
+        sim.broker()
+        producer = sim.producer()
+        sim.arrivals(0.002, lambda: producer.send("orders", b"tea"))
+        sim.run(3_000)
+
+    theatre = Theatre(story)
+    at_the_end(theatre, "kill broker-1")
+    assert "the story raised" in theatre.text()
+    at_the_end(theatre, "restart broker-1")
+    assert theatre.sim.records()[-2]["fate"] == "stored"
+
+
+def test_the_run_outlasts_a_long_session():
+    async def member(app):
+        consumer = app.consumer(group_id="billing", session_timeout_ms=70_000)
+        consumer.subscribe("orders")
+        while True:
+            await consumer.poll(500)
+
+    def story(sim):
+        sim.broker()
+        sim.admin().create_topics([mk.NewTopic("orders", 2)])
+        for name in "ab":
+            sim.process(member, name)
+        sim.run(10_000)
+
+    text = Theatre(story, acts=["9 s: kill program a"]).text()
+    assert "Nobody reads" not in text and "had not expired yet" in text
+
+
+def test_an_act_reaches_the_shorter_of_two_runs():
+    def story(sim, ms):
+        sim.cluster(brokers=3)
+        sim.run(ms)
+
+    both = TwoTheatres(story, {"ms": 1_000}, {"ms": 3_000})
+    at_the_end(both, "kill broker-3")
+    assert [sim.cluster_hosts()[2].alive for sim in both._sims] == [False, False]
+
+
+def test_the_election_is_that_of_the_cluster_which_the_menu_breaks():
+    def story(sim):
+        sim.cluster(brokers=3)
+        sim.cluster(brokers=1, name="west")
+
+    assert "won term 1 with 2 of 3 votes" in Theatre(story, view="raft").text()
+
+
+def test_a_finding_without_acts_shows_the_exception():
+    def story(sim):
+        brief(sim)
+        return {0: 0, 1: 1}[sim.seed]
+
+    assert "the story raised KeyError: 2" in search(story, seeds=4, workers=1).theatre().text()
+
+
 def test_the_story_reacts_to_a_fault_and_a_note_names_its_exception():
     def impatient(sim):
         sim.broker()
@@ -69,6 +131,8 @@ def test_a_story_that_an_act_makes_endless_is_stopped():
 
     theatre = Theatre(hopeful, acts=["500 ms: kill broker-1"])
     assert "The story was still running after" in theatre.text()
+    at_the_end(theatre, "restart broker-1")
+    assert "still running" not in theatre.text()
 
 
 def test_a_story_raises_its_own_bug():

@@ -330,16 +330,14 @@ class Finding:
         `options` are passed to `Theatre`.
         """
         from minikafka.viz import Theatre
-        from minikafka.viz.theatre.performance import Concluded
 
         trial = self.trial
-        story = Concluded(trial.story, **trial.settings)
-        story.acts = trial.acts
+        story = partial(trial.story, **trial.settings)
         if self.harm is not None:
             is_late = self.harm.kind in WORK and trial.acts  # work is counted long after its harm
             at_ms = trial.acts[0].at_ms if is_late else self.harm.at_ms
             options = {"at_ms": at_ms, "title": self.harm.brief} | options
-        options = {"network": trial.network} | options
+        options = {"network": trial.network, "aftermath": False} | options
         return Theatre(story, seed=trial.seed, acts=trial.acts, rules=trial.rules, **options)
 
     def pytest(self) -> str:

@@ -102,7 +102,8 @@ class Quorum:
 
     def __init__(self, run: Run) -> None:
         self.run = run
-        self.past = Voters(run.history)
+        hosts = run.sim.cluster_hosts() if run.is_whole else []  # those that acts can name
+        self.past = Voters(run.history, hosts[0].cluster if hosts else None)
         self.voters = self.past.names
         count = len(self.voters)
         if not 2 <= count <= MOST_VOTERS:

@@ -24,12 +24,16 @@ type Cut = tuple[int, int, str, str]
 
 
 class Voters:
-    """The voters of the cluster in which a role has changed last. Each column is by voter."""
+    """The voters of a `cluster`, or else of the one in which a role has changed last.
 
-    def __init__(self, history: History) -> None:
+    Each column is by voter.
+    """
+
+    def __init__(self, history: History, cluster: str | None) -> None:
         self._history = history
         roles = self._read_roles()
-        self.cluster = cluster_of(max(roles, key=lambda name: roles[name][-1][0], default=""))
+        latest = max(roles, key=lambda name: roles[name][-1][0], default="")
+        self.cluster = cluster_of(latest) if cluster is None else cluster
         self.names = sorted(name for name in roles if cluster_of(name) == self.cluster)
         self.roles = {name: roles[name] for name in self.names}
 
