@@ -14,14 +14,16 @@ pytestmark = pytest.mark.real_time
 FOLDER = Path(__file__).parents[3] / "figures"
 
 
-def in_whole_seconds(svg):
-    """A real client's wait is measured in real time, so its tenths of a second vary."""
-    return re.sub(r"waited ([\d.]+) s", lambda found: f"waited {float(found[1]):.0f} s", svg)
+def without_the_wait(svg: str) -> str:
+    """A real client retries in real time, so its wait varies by a second or two."""
+    (seconds,) = {*re.findall(r"waited ([\d.]+) s", svg)}
+    assert 9 < float(seconds) < 14
+    return svg.replace(f"waited {seconds} s", "waited")
 
 
 def test_figures_are_up_to_date() -> None:
     stored = {path.name: path.read_text(encoding="utf-8") for path in FOLDER.glob("*.svg")}
     drawn = figures()
     for name in "real-client.svg", "real-client-dark.svg":
-        stored[name], drawn[name] = in_whole_seconds(stored[name]), in_whole_seconds(drawn[name])
+        stored[name], drawn[name] = without_the_wait(stored[name]), without_the_wait(drawn[name])
     assert stored == drawn, "run `make figures`"
