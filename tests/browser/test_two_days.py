@@ -177,7 +177,7 @@ def test_a_notebook_lives_through_two_days(browser: Any, tmp_path: Path) -> None
         theatre.get_by_text("The story runs again …").wait_for()
         notebook.evaluate("await panel.sessionContext.restartKernel()")
         notebook.shows(".mk-ended", len(WIDGETS))
-        theatre.get_by_text("This is a recording. To make it live").wait_for()
+        Reader(theatre).says("This is a recording.")
         for widget in page.locator(".mk-first").all():
             widget.press("Home")
             widget.get_by_role("button", name=re.compile("^[Pp]lay$")).click()
@@ -220,6 +220,6 @@ def test_without_quickjs_widgets_are_live(browser: Any, lab: str, lab_folder: Pa
     notebook.shows(".mk-widget", 3)
     notebook.shows(".mk-saved", 0)
     notebook.kill_the_broker()
-    notebook.page.get_by_role("button", name="Fork 1: kill broker 1").wait_for()
+    notebook.page.get_by_text("kill broker-1").wait_for()
     assert notebook.complaints == []
     notebook.page.close()

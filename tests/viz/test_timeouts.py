@@ -53,7 +53,7 @@ def test_the_picture_names_each_timeout_that_a_node_has_shortened(name, monkeypa
         found = {each for each in found if not each[0].startswith("group.consumer.")}
     still = " ".join(re.findall(r">([^<]*)</text>", picture.svg()))
     live = picture.settings
-    if isinstance(picture, viz.Theatre | viz.TwoTheatres):  # each of its views has its own line
+    if isinstance(picture, viz.Theatre):  # each of its views has its own line
         live = picture.runs["sides"][0]["views"]["brokers"]["settings"]
     for words in live, still:
         assert (SHORTENED in words) == bool(found)
