@@ -238,10 +238,14 @@ with_buttons(Cluster(sim, title="Your cluster"))
 from IPython.display import display
 
 # Run All scrolls to this cell, which can leave the picture or the buttons off the screen.
-SCROLL = """const waiting = setInterval(() => {
+# A slow browser does that late, so the script tries for 10 s, or until you take over.
+SCROLL = """let tries = 20;
+const trying = setInterval(() => {
   const button = element.closest(".jp-Notebook")?.querySelector(".mk-buttons button");
   if (!button) return;
-  clearInterval(waiting);
-  setTimeout(() => button.closest(".jp-OutputArea")?.scrollIntoView({ block: "nearest" }), 1000);
-}, 500)"""
+  if (tries-- > 0) button.closest(".jp-OutputArea")?.scrollIntoView({ block: "nearest" });
+  else clearInterval(trying);
+}, 500);
+for (const input of ["wheel", "pointerdown", "keydown"])
+  addEventListener(input, () => clearInterval(trying), { once: true, capture: true });"""
 display({"application/javascript": SCROLL, "text/plain": ""}, raw=True)
