@@ -5,7 +5,7 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Collection, Iterator
-from functools import partial
+from functools import cache, partial
 from itertools import pairwise
 from typing import Any
 
@@ -19,6 +19,7 @@ from minikafka.simulator.account.history import (
 )
 from minikafka.simulator.account.members import Group
 from minikafka.trace import Call, Event
+from minikafka.viz.kit.reassignments import NEW, standing_of
 from minikafka.viz.kit.run import Run, check_choice
 from minikafka.viz.kit.trace_index import METADATA_TOPIC
 from minikafka.viz.views.cluster.routes import ROUTED, Routes
@@ -70,6 +71,7 @@ class Past:
         self._outages: dict[str, Timeline[str]] = defaultdict(partial(Timeline, ""))
         self._acts_as_leader: dict[Place, Timeline[bool]] = defaultdict(partial(Timeline, False))
         self._min_isr = MinIsr()
+        self._standing_of = cache(standing_of)
         self._have_served: set[str] = set()
         self._truncated: dict[Place, Timeline[int]] = defaultdict(partial(Timeline, 0))
         self._producers: dict[Partition, Timeline[list[str]]] = defaultdict(partial(Timeline, []))
@@ -140,6 +142,9 @@ class Past:
                 producers.set(moment, [*producers.last, write.producer])
             self.written[partition.name].append((moment, name, write.count))
 
+    def _is_new(self, partition: Partition, broker: str, moment: int) -> bool:
+        return self._standing_of(partition, broker).at(moment) == NEW
+
     def _name_of(self, client: str) -> str:
         return self._names.get(client, client)
 
@@ -198,7 +203,11 @@ class Past:
             replicas=replicas,
             min_isr=self._min_isr.at(moment, partition.topic),
             moving_to=partition.moving_to.at(moment),
-            adding=partition.adding.at(moment),
+            adding=[  # unless it has been in sync, and has fallen behind since
+                name
+                for name in partition.adding.at(moment)
+                if name in partition.isr.at(moment) or self._is_new(partition, name, moment)
+            ],
             producers=[*dict.fromkeys(map(self._name_of, producers))],
             has_silent_producers=bool(outages) and outages.issubset(SILENT),
             groups=sorted(
