@@ -14,7 +14,7 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial, wraps
-from typing import Any, cast
+from typing import Any, Protocol, cast
 
 from minikafka.engine.runtime.interrupts import holding
 from minikafka.simulator.interrupts import Interrupt
@@ -25,7 +25,14 @@ listeners: list[Any] = []
 """Those that are open."""
 
 
-def is_listening(sim: Any) -> bool:
+class Simulator(Protocol):
+    """What this file needs of simulator.py, which imports it."""
+
+    @property
+    def _listener(self) -> object: ...
+
+
+def is_listening(sim: Simulator) -> bool:
     """Whether this simulator has an open listener."""
     return sim._listener in listeners
 
