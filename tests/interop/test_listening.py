@@ -179,7 +179,7 @@ def test_two_copies_of_a_producer_keep_their_nodes(client: str, brokers: int) ->
         stage.start("produce", "first", timeout_ms)
         until_written("first")
         restart_all(sim, 0)
-        if client == "aiokafka":  # it tries to bootstrap only once
+        if client in ("aiokafka", "kafka_python"):  # they exit if they start during the outage
             until_written("first")
         stage.start("produce", "second", timeout_ms)
         until_written("first", "second")
